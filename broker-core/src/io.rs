@@ -39,7 +39,7 @@
 //! while node.state() != NodeState::Running {
 //!     inputs.extend(disk.take_synced().into_iter().map(|(ticket, result)| Input::Synced { ticket, result }));
 //!     let input = inputs.pop_front().unwrap_or_else(|| {
-//!         let (due, _why) = node.deadline().expect("a node that runs has a timer");
+//!         let due = node.deadline().expect("a node that runs has a timer");
 //!         now.mono = now.mono.max(due);
 //!         Input::Timer
 //!     });

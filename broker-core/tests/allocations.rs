@@ -10,7 +10,7 @@ use broker_core::{config, event, io, node, raft, testing};
 use counted::{Cluster, KINDS, OffsetsWay, PARTITIONS, Spent};
 use wire::Compression;
 
-/// What growing by doubling may add from the smaller request to the larger one, which is a hundred times, or ten times,
+/// What growing by doubling may add from the smaller request to the larger one, which is five times, or ten times,
 /// as large: buffers in which records are compressed or decompressed, and vectors with an element for each partition.
 const DOUBLING: u64 = 24;
 /// What may be added in bytes where nothing is copied.
@@ -23,7 +23,8 @@ type Count = fn(&mut Cluster, i32) -> OffsetsWay;
 fn no_record_costs_an_allocation_on_its_way() {
     let mut cluster = Cluster::new();
     for kind in &KINDS {
-        let (few, many) = (cluster.batch(kind, 100), cluster.batch(kind, 10_000));
+        // Even compressed, both are above the 1 KiB up to which a batch is kept in one piece, and needs fewer.
+        let (few, many) = (cluster.batch(kind, 2_000), cluster.batch(kind, 10_000));
         let plain = kind.compression == Compression::None && kind.topic != "pressed";
         let steps = [
             ("produce", few.produce, many.produce),
@@ -33,7 +34,7 @@ fn no_record_costs_an_allocation_on_its_way() {
         ];
         for (step, few, many) in steps {
             let more = if plain || step != "produce" { 2 } else { DOUBLING };
-            let words = format!("{}, {step}: {few:?} for 100, {many:?} for 10,000", kind.name);
+            let words = format!("{}, {step}: {few:?} for 2,000, {many:?} for 10,000", kind.name);
             assert!(few.count > 0 && many.count <= few.count + more, "{words}");
             // No byte of a record is copied, but to compress or decompress it.
             assert!(more > 2 || many.bytes <= few.bytes + BYTES, "{words}");

@@ -129,6 +129,7 @@ pub enum Process {
 
 impl Process {
     /// Takes one input. See the module's documentation for the loop.
+    #[inline]
     pub fn handle(&mut self, now: Now, input: Input, codecs: &dyn Codecs, out: &mut Outputs) {
         match self {
             Process::Producer(process) => process.handle(now, input, codecs, out),
@@ -149,6 +150,7 @@ impl Process {
     }
 
     /// When to call `handle` with [`Input::Timer`]. O(1).
+    #[inline]
     pub fn deadline(&self) -> Option<Instant> {
         match self {
             Process::Producer(process) => process.deadline(),

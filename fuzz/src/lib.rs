@@ -95,7 +95,7 @@ impl Alone {
             let input = match self.inputs.pop_front() {
                 Some(input) => input,
                 None => match self.node.deadline() {
-                    Some((due, _)) if due <= end => {
+                    Some(due) if due <= end => {
                         here = if due > self.now.mono { 0 } else { here };
                         self.wait_until(due.max(self.now.mono));
                         Input::Timer

@@ -247,14 +247,14 @@ struct Life {
 impl Life {
     /// Waits, then takes what has happened.
     fn wait_and_take(&mut self) {
-        let longest = self.node.deadline().map(|(at, _)| self.clock.until(at));
+        let longest = self.node.deadline().map(|at| self.clock.until(at));
         if let Err(error) = self.net.wait(longest, &mut || self.out.next_conn()) {
             self.ended = Some(Phase::Failed(format!("cannot wait for its sockets: {error}")));
         }
         while let Some((ticket, result)) = self.disk.take_synced() {
             self.take(Input::Synced { ticket, result });
         }
-        if self.node.deadline().is_some_and(|(at, _)| at <= self.clock.mono()) {
+        if self.node.deadline().is_some_and(|at| at <= self.clock.mono()) {
             self.take(Input::Timer);
         }
         for _ in 0..ROUND {

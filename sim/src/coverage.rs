@@ -54,7 +54,8 @@ impl Coverage {
         coverage::Coverage { sometimes_missed: missed.cloned().collect(), ..self.reached.clone() }
     }
 
-    fn kind(&mut self, name: &'static str) {
+    #[inline(always)]
+    pub(crate) fn kind(&mut self, name: &'static str) {
         let address = name.as_ptr() as usize;
         let slot = &mut self.recent[(address >> 2) % RECENT];
         if *slot != address {

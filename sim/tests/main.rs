@@ -17,5 +17,6 @@ mod single_faults;
 mod teeth;
 mod throttles;
 mod tools;
+mod traffic;
 mod transcripts;
 mod world_cluster;

@@ -44,6 +44,21 @@ impl Nanos {
 pub struct Instant(pub u64);
 
 impl Instant {
+    /// Later than everything.
+    pub const NEVER: Instant = Instant(u64::MAX);
+
+    /// This instant, or a deadline if there is one and it is sooner.
+    #[inline(always)]
+    pub fn or_sooner(self, deadline: Option<Instant>) -> Instant {
+        deadline.map_or(self, |at| Instant(self.0.min(at.0)))
+    }
+
+    /// This instant as a deadline: [`Instant::NEVER`] is none.
+    #[inline(always)]
+    pub fn if_ever(self) -> Option<Instant> {
+        (self != Instant::NEVER).then_some(self)
+    }
+
     /// The time from `earlier` to this instant; zero if `earlier` is later.
     pub const fn since(self, earlier: Instant) -> Nanos {
         Nanos(self.0.saturating_sub(earlier.0))
@@ -55,16 +70,9 @@ impl Instant {
     }
 
     /// The soonest of some deadlines, as far as there are any.
-    #[inline]
+    #[inline(always)]
     pub fn soonest<const N: usize>(deadlines: [Option<Instant>; N]) -> Option<Instant> {
-        let mut soonest = None;
-        for at in deadlines {
-            soonest = match (soonest, at) {
-                (Some(a), Some(b)) => Some(Instant::min(a, b)),
-                (a, b) => a.or(b),
-            };
-        }
-        soonest
+        deadlines.iter().fold(Instant::NEVER, |soonest, at| soonest.or_sooner(*at)).if_ever()
     }
 }
 
@@ -179,7 +187,7 @@ impl<O> Outputs<O> {
     }
 
     /// Adds an event, if anybody listens.
-    #[inline]
+    #[inline(always)]
     pub fn event<E: Into<O>>(&mut self, make: impl FnOnce() -> E) {
         if self.events_wanted {
             let event = make();

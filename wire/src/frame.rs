@@ -56,6 +56,7 @@ pub struct ResponseHeader {
 
 impl ResponseHeader {
     /// Decodes the header of the response to a request of `key` at `version`.
+    #[inline]
     pub fn decode(r: &mut Reader<'_>, key: ApiKey, version: i16) -> Result<ResponseHeader, DecodeError> {
         r.begin("ResponseHeader");
         let correlation_id = r.i32()?;

@@ -29,5 +29,5 @@ pub use codec::{DecodeError, DecodeReason, EncodeError, Message, Reader, Record,
 pub use codecs::{CodecError, Codecs, Compression};
 pub use error::ErrorCode;
 pub use rope::Rope;
-pub use topic_partition::TopicPartition;
+pub use topic_partition::{TopicPartition, same_name};
 pub use uuid::Uuid;

@@ -5,38 +5,92 @@
 //! one vectored write.
 
 use alloc::borrow::Cow;
+use alloc::vec::Vec;
 
 use bytes::{Buf, Bytes, BytesMut};
-use smallvec::SmallVec;
 
 /// Bytes in a few shared pieces. Cloning shares them.
+///
+/// A frame is handed on a dozen times between two processes, so a rope is small: it holds only one piece itself.
 #[derive(Clone, Debug, Default)]
 pub struct Rope {
-    pieces: SmallVec<[Bytes; 3]>,
-    /// How many of the first pieces are read and empty. They go together, since each time the others move up.
-    gone: usize,
+    pieces: Pieces,
     len: usize,
 }
 
+#[derive(Clone, Debug, Default)]
+enum Pieces {
+    #[default]
+    None,
+    One(Bytes),
+    Many {
+        all: Vec<Bytes>,
+        /// How many of the first pieces are read and empty. They go together, since each time the others move up.
+        gone: usize,
+    },
+}
+
+/// A head, the records of two partitions with what lies between them, and a tail.
+const FIRST_CAPACITY: usize = 5;
+
 impl Rope {
     /// No bytes.
+    #[inline]
     pub fn new() -> Rope {
         Rope::default()
+    }
+
+    /// `len` bytes in these pieces, none of which is empty.
+    #[inline]
+    pub(crate) fn of(all: Vec<Bytes>, len: usize) -> Rope {
+        debug_assert!(
+            all.iter().all(|piece| !piece.is_empty()) && all.iter().map(Bytes::len).sum::<usize>() == len
+        );
+        Rope { pieces: Pieces::Many { all, gone: 0 }, len }
     }
 
     /// Appends a piece; an empty one is dropped.
     #[inline]
     pub fn push(&mut self, piece: Bytes) {
-        if !piece.is_empty() {
-            self.len += piece.len();
-            self.pieces.push(piece);
+        if piece.is_empty() {
+            return;
         }
+        self.len += piece.len();
+        match self.pieces {
+            Pieces::None => self.pieces = Pieces::One(piece),
+            _ => self.push_behind(piece),
+        }
+    }
+
+    fn push_behind(&mut self, piece: Bytes) {
+        if let Pieces::Many { all, .. } = &mut self.pieces {
+            return all.push(piece);
+        }
+        let mut all = Vec::with_capacity(FIRST_CAPACITY);
+        if let Pieces::One(first) = core::mem::take(&mut self.pieces) {
+            all.push(first);
+        }
+        all.push(piece);
+        self.pieces = Pieces::Many { all, gone: 0 };
     }
 
     /// Appends the pieces of another rope.
     pub fn append(&mut self, other: Rope) {
-        self.len += other.len;
-        self.pieces.extend(other.into_pieces());
+        match other.pieces {
+            Pieces::None => {}
+            Pieces::One(piece) => self.push(piece),
+            Pieces::Many { all, .. } => all.into_iter().for_each(|piece| self.push(piece)),
+        }
+    }
+
+    /// Moves the pieces to the end of a list.
+    #[inline]
+    pub(crate) fn move_to(self, list: &mut Vec<Bytes>) {
+        match self.pieces {
+            Pieces::None => {}
+            Pieces::One(piece) => list.push(piece),
+            Pieces::Many { mut all, gone } => list.extend(all.drain(gone..)),
+        }
     }
 
     /// The number of bytes.
@@ -52,15 +106,31 @@ impl Rope {
     /// The pieces, in order, none of them empty.
     #[inline]
     pub fn pieces(&self) -> &[Bytes] {
-        &self.pieces[self.gone..]
+        match &self.pieces {
+            Pieces::None => &[],
+            Pieces::One(piece) => core::slice::from_ref(piece),
+            Pieces::Many { all, gone } => &all[*gone..],
+        }
+    }
+
+    /// The first piece; nothing if there is none. What a frame begins with nearly always lies in it.
+    #[inline]
+    pub fn head(&self) -> &[u8] {
+        match &self.pieces {
+            Pieces::None => &[],
+            Pieces::One(piece) => piece,
+            Pieces::Many { all, gone } => all.get(*gone).map_or(&[], |piece| piece),
+        }
     }
 
     /// The pieces, in order, none of them empty.
-    pub fn into_pieces(mut self) -> impl Iterator<Item = Bytes> {
-        if self.gone > 0 {
-            self.pieces.drain(..self.gone);
-        }
-        self.pieces.into_iter()
+    pub fn into_pieces(self) -> impl Iterator<Item = Bytes> {
+        let (one, many, gone) = match self.pieces {
+            Pieces::None => (None, Vec::new(), 0),
+            Pieces::One(piece) => (Some(piece), Vec::new(), 0),
+            Pieces::Many { all, gone } => (None, all, gone),
+        };
+        one.into_iter().chain(many.into_iter().skip(gone))
     }
 
     /// `len` bytes from `start`, sharing the pieces. Panics when out of bounds, as slices do.
@@ -90,27 +160,65 @@ impl Rope {
     /// Drops the first `len` bytes without touching the reference counts of the rest. Panics when out of bounds.
     ///
     /// A rope that is read piece by piece costs the same for each, however many there are.
-    pub fn advance(&mut self, mut len: usize) {
-        assert!(len <= self.len, "advance {len} in a rope of {}", self.len);
-        self.len -= len;
-        while len > 0 {
-            let first = &mut self.pieces[self.gone];
-            if len < first.len() {
+    #[inline]
+    pub fn advance(&mut self, len: usize) {
+        let first = match &mut self.pieces {
+            Pieces::None => None,
+            Pieces::One(piece) => Some(piece),
+            Pieces::Many { all, gone } => all.get_mut(*gone),
+        };
+        match first {
+            Some(first) if len < first.len() => {
                 first.advance(len);
-                break;
+                self.len -= len;
             }
-            len -= first.len();
-            *first = Bytes::new();
-            self.gone += 1;
-        }
-        if self.gone > 0 && self.gone * 2 >= self.pieces.len() {
-            self.pieces.drain(..self.gone);
-            self.gone = 0;
+            _ => self.advance_across(len),
         }
     }
 
+    fn advance_across(&mut self, mut len: usize) {
+        assert!(len <= self.len, "advance {len} in a rope of {}", self.len);
+        self.len -= len;
+        let (Pieces::Many { all, gone }, 1..) = (&mut self.pieces, self.len) else {
+            self.pieces = Pieces::None;
+            return;
+        };
+        while len >= all[*gone].len() {
+            len -= core::mem::take(&mut all[*gone]).len();
+            *gone += 1;
+        }
+        all[*gone].advance(len);
+        if *gone * 2 >= all.len() {
+            all.drain(..core::mem::take(gone));
+        }
+    }
+
+    /// Takes the first `len` bytes off, if they lie in the first piece.
+    #[inline(always)]
+    pub fn split_head(&mut self, len: usize) -> Option<Bytes> {
+        if len != self.len || !matches!(self.pieces, Pieces::One(_)) {
+            return self.split_part(len);
+        }
+        let Pieces::One(only) = core::mem::take(self).pieces else { unreachable!("just seen") };
+        Some(only)
+    }
+
+    fn split_part(&mut self, len: usize) -> Option<Bytes> {
+        let head = self.pieces().first().filter(|first| len <= first.len())?.slice(..len);
+        self.advance(len);
+        Some(head)
+    }
+
     /// Copies `out.len()` bytes from `start`. Panics when out of bounds, as slices do.
+    #[inline]
     pub fn copy_to(&self, start: usize, out: &mut [u8]) {
+        match self.head().get(start..start + out.len()) {
+            Some(bytes) => out.copy_from_slice(bytes),
+            None => self.copy_across(start, out),
+        }
+    }
+
+    fn copy_across(&self, start: usize, out: &mut [u8]) {
         assert!(start + out.len() <= self.len, "copy {start}+{} of a rope of {}", out.len(), self.len);
         let (mut skip, mut done) = (start, 0);
         for piece in self.pieces() {
@@ -155,9 +263,10 @@ impl Rope {
 impl From<Bytes> for Rope {
     #[inline]
     fn from(piece: Bytes) -> Rope {
-        let mut rope = Rope::new();
-        rope.push(piece);
-        rope
+        match piece.len() {
+            0 => Rope::new(),
+            len => Rope { pieces: Pieces::One(piece), len },
+        }
     }
 }
 

@@ -5,8 +5,8 @@ mod random;
 
 use bytes::Bytes;
 use random::Rng;
-use wire::direct::{fetch, produce};
-use wire::frame::{encode_request, encode_response};
+use wire::direct::{fetch, produce, skim};
+use wire::frame::{RequestHeader, encode_request, encode_response};
 use wire::messages::*;
 use wire::schema::Schema;
 use wire::{ApiKey, Message, Reader, Rope, Uuid};
@@ -215,7 +215,9 @@ fn fetch_responses_are_read_alike() {
     };
     let mut read = 0;
     for body in inputs(Schema::response(ApiKey::Fetch), fetch::VERSION, make) {
-        let Some(direct) = fetch::Response::read(&mut Reader::new(&body)) else { continue };
+        let Some(direct) = fetch::Response::default().read(&mut Reader::new(&body)).cloned() else {
+            continue;
+        };
         read += 1;
         let mut general: FetchResponse<'_> = general(&body, fetch::VERSION).expect("the direct way read it");
         general.throttle_time_ms = 0;
@@ -256,7 +258,7 @@ fn produce_requests_are_written_alike() {
         let request = producing(&mut Rng::new(seed));
         let message = produce_message(&request);
         let wanted = encode_request(produce::VERSION, seed as i32, Some("me"), &message).unwrap();
-        let frame = produce::request(seed as i32, "me", request).unwrap();
+        let frame = produce::request(seed as i32, "me", &mut request.clone()).unwrap();
         without_size(&frame);
         assert_eq!(frame, wanted, "{seed}");
     }
@@ -265,7 +267,7 @@ fn produce_requests_are_written_alike() {
 #[test]
 fn produce_requests_are_read_alike() {
     let make = |rng: &mut Rng| {
-        let frame = produce::request(0, "", producing(rng)).unwrap();
+        let frame = produce::request(0, "", &mut producing(rng)).unwrap();
         frame.slice(4 + 11, frame.len() - 4 - 11)
     };
     let mut read = 0;
@@ -327,4 +329,37 @@ fn produce_responses_are_written_and_read_alike() {
         assert_eq!(appended_message(direct.topic_id, &all), general);
     }
     assert!(read > SEEDS as usize, "the usual ones are read: {read}");
+}
+
+#[test]
+fn headers_are_read_alike() {
+    for seed in 0..SEEDS {
+        let mut rng = Rng::new(seed);
+        let (head, topic, asks) = fetch_request(&mut rng);
+        let name = ["", "me", "broker-1-fetcher-0", "grün"][rng.below(4) as usize];
+        let frame = match rng.chance(2) {
+            true => fetch::request(seed as i32, name, &head, topic, asks.into_iter()),
+            false => produce::request(seed as i32, name, &mut producing(&mut rng)),
+        };
+        let whole = without_size(&frame.unwrap()).slice(0, 30);
+        assert_eq!(skim(whole.head()).is_some(), name.is_ascii());
+        for frame in [spoil(&whole, &mut rng), whole] {
+            let Some(skimmed) = skim(frame.head()) else { continue };
+            let mut reader = Reader::new(&frame);
+            let header = RequestHeader::decode(&mut reader).expect("the direct way read it");
+            assert_eq!(
+                (header.key(), header.api_version, header.correlation_id, reader.position()),
+                (Some(skimmed.key), skimmed.version, skimmed.correlation_id, skimmed.body_at)
+            );
+        }
+    }
+}
+
+#[test]
+fn answers_without_news_are_written_alike() {
+    let general = FetchResponse { session_id: 0x0102_0304, ..FetchResponse::default() };
+    assert_eq!(
+        Ok(fetch::empty_response(-7, general.session_id)),
+        encode_response(ApiKey::Fetch, fetch::VERSION, -7, &general)
+    );
 }

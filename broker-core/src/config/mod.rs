@@ -9,6 +9,7 @@ mod check;
 mod def;
 mod dynamic;
 mod effect;
+mod index;
 mod listeners;
 mod node_keys;
 mod topic_keys;
@@ -37,7 +38,8 @@ use crate::quota::rate::Samples;
 
 /// A setting of a node, by name.
 pub fn node_key(name: &str) -> Option<&'static ConfigKey> {
-    NODE_KEYS.binary_search_by(|k| k.name.cmp(name)).ok().map(|i| &NODE_KEYS[i])
+    static INDEX: index::Index<1024> = index::Index::of(NODE_KEYS);
+    INDEX.get(name)
 }
 
 /// What can be overridden of a broker, by name: its settings, and the quotas that are no settings.
@@ -47,7 +49,8 @@ pub fn broker_key(name: &str) -> Option<&'static ConfigKey> {
 
 /// A setting of a topic, by name.
 pub fn topic_key(name: &str) -> Option<&'static ConfigKey> {
-    TOPIC_KEYS.binary_search_by(|k| k.name.cmp(name)).ok().map(|i| &TOPIC_KEYS[i])
+    static INDEX: index::Index<128> = index::Index::of(TOPIC_KEYS);
+    INDEX.get(name)
 }
 
 /// Why a configuration is refused.

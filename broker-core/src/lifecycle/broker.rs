@@ -179,6 +179,7 @@ impl BrokerLifecycle {
     }
 
     /// When [`BrokerLifecycle::on_timer`] has something to do.
+    #[inline(always)]
     pub fn deadline(&self) -> Option<Instant> {
         if self.state == BrokerState::ShuttingDown {
             return None;
@@ -190,9 +191,15 @@ impl BrokerLifecycle {
         let registration = (!self.ever_registered).then_some(self.register_by);
         let untold = match self.offline.is_empty() {
             true => None,
-            false => self.offline.values().filter(|d| !d.told).map(|d| d.give_up_at).min(),
+            false => self.gives_up_telling(),
         };
         Instant::soonest([communication, registration, self.stop_by, untold])
+    }
+
+    /// When the controller must have heard of a log directory that failed.
+    #[cold]
+    fn gives_up_telling(&self) -> Option<Instant> {
+        self.offline.values().filter(|d| !d.told).map(|d| d.give_up_at).min()
     }
 
     /// Communicates, and gives up what took too long. `metadata_offset` is that of the last record applied.

@@ -1,7 +1,6 @@
 //! Appending: as a leader, with validation, offsets and stamps; as a follower, as the leader wrote it.
 
 use bytes::Bytes;
-use smallvec::SmallVec;
 use wire::batch::{BatchError, BatchHeader, Batches};
 use wire::drive::Now;
 use wire::records::AbortedTxn;
@@ -11,7 +10,7 @@ use super::batch::{BatchMeta, BatchMetas};
 use super::producer::{CompletedTxn, Duplicate, ProducerBatch, Refused, Verification};
 use super::segment::{RollParams, Segment, at};
 use super::tail::TailBatch;
-use super::validate::Validator;
+use super::validate::{Pieces, Validated, Validator};
 use super::{AppendError, AppendInfo, Log, LogError, Origin, TimestampType};
 use crate::disk::Disk;
 use crate::event::BatchMarks;
@@ -59,37 +58,34 @@ impl Log {
         terms: &AppendTerms,
     ) -> Result<AppendInfo, AppendError> {
         let AppendTerms { leader_epoch, origin, .. } = *terms;
-        let mut pieces: SmallVec<[Bytes; 8]> = SmallVec::new();
-        let mut metas = BatchMetas::new();
-        let mut next = self.next_offset;
+        let (mut pieces, mut metas) = (Pieces::new(), BatchMetas::new());
         let validator =
             Validator { log: self, config: &self.config, codecs, now_ms: now.wall_ms, leader_epoch, origin };
-        for batch in Batches::new(records) {
-            let batch = batch.map_err(|error| self.unreadable(error))?;
-            self.check_leader_batch(&batch.header, leader_epoch, origin, !metas.is_empty())?;
-            batch.check_crc(codecs).map_err(|_| self.corrupt(&batch.header))?;
-            let validated = validator.validate(&batch, next)?;
-            let size = validated.bytes.len();
-            if size != batch.bytes.len() {
-                self.check_size(size)?;
-            }
-            let producer = ProducerBatch::read(&batch.header, &batch.bytes);
-            if let Some(duplicate) = self.check_producer(producer.as_ref(), terms, next)? {
-                return Ok(self.appended_before(duplicate));
-            }
-            let count =
-                if origin == Origin::Client { validated.count } else { batch.header.last_offset_delta + 1 };
+        let mut duplicate = None;
+        self.each_batch(records, |header, batch| {
+            let next = metas.last().map_or(self.next_offset, |last| last.last_offset + 1);
+            self.check_leader_batch(header, leader_epoch, origin, !metas.is_empty())?;
+            header.check_crc(batch, codecs).map_err(|_| self.corrupt(header))?;
+            let Validated { size, count, max_timestamp, crc } =
+                validator.validate(header, batch, next, &mut pieces)?;
+            self.check_size(size)?;
+            let producer = ProducerBatch::read(header, batch);
+            duplicate = self.check_producer(producer.as_ref(), terms, next)?;
+            let count = if origin == Origin::Client { count } else { header.last_offset_delta + 1 };
+            let (last_offset, size) = (next + i64::from(count) - 1, size as u32);
             metas.push(BatchMeta {
                 base_offset: next,
-                last_offset: next + i64::from(count) - 1,
-                size: size as u32,
+                last_offset,
+                size,
                 leader_epoch,
-                max_timestamp: validated.max_timestamp,
-                crc: validated.crc,
+                max_timestamp,
+                crc,
                 producer,
             });
-            pieces.extend(validated.bytes.into_pieces());
-            next += i64::from(count);
+            Ok(duplicate.is_none())
+        })?;
+        if let Some(duplicate) = duplicate {
+            return Ok(self.appended_before(duplicate));
         }
         if metas.is_empty() && origin == Origin::Client {
             return Err(invalid("Record batch has no batches at all".into()));
@@ -100,6 +96,25 @@ impl Log {
         };
         self.check_fits(&metas)?;
         self.write(now, disk, codecs, &pieces, &metas, log_append_time)
+    }
+
+    /// Shows the whole batches to `take`, as long as it wants more.
+    #[inline(always)]
+    fn each_batch(
+        &self,
+        records: &Rope,
+        mut take: impl FnMut(&BatchHeader, &Rope) -> Result<bool, AppendError>,
+    ) -> Result<(), AppendError> {
+        if let Some(header) = BatchHeader::of_only(records) {
+            return take(&header, records).map(drop);
+        }
+        for batch in Batches::new(records) {
+            let batch = batch.map_err(|error| self.unreadable(error))?;
+            if !take(&batch.header, &batch.bytes)? {
+                break;
+            }
+        }
+        Ok(())
     }
 
     /// Whether a batch continues what its producer sent before; the earlier append if it is the same batch of a client.
@@ -122,6 +137,8 @@ impl Log {
         checked.map_err(|refused| self.refused(refused, batch, terms, offset))
     }
 
+    #[cold]
+    #[inline(never)]
     fn refused(
         &self,
         refused: Refused,
@@ -254,32 +271,21 @@ impl Log {
         records: &Rope,
         leader_epoch: i32,
     ) -> Result<AppendInfo, AppendError> {
-        let mut metas = BatchMetas::new();
-        let mut bytes = 0;
-        let mut next = self.next_offset;
+        if let Some(header) = BatchHeader::of_only(records)
+            && header.partition_leader_epoch <= leader_epoch
+        {
+            let meta = self.check_copied(&header, records, self.next_offset, codecs)?;
+            return self.write(now, disk, codecs, records.pieces(), &[meta], -1);
+        }
+        let (mut metas, mut bytes) = (BatchMetas::new(), 0);
         for batch in Batches::new(records) {
             let batch = batch.map_err(|error| self.unreadable(error))?;
             if batch.header.partition_leader_epoch > leader_epoch {
                 break;
             }
-            batch.check_crc(codecs).map_err(|_| self.corrupt(&batch.header))?;
-            let mut meta = BatchMeta::from(&batch.header);
-            if batch.header.is_control() {
-                meta.producer = ProducerBatch::read(&batch.header, &batch.bytes);
-            }
-            if meta.base_offset < next
-                || batch.header.last_offset_delta < 0
-                || meta.last_offset < meta.base_offset
-            {
-                return Err(AppendError::UnexpectedOffset {
-                    log: self.name().into(),
-                    first_offset: meta.base_offset,
-                    log_end_offset: next,
-                });
-            }
-            next = meta.last_offset + 1;
+            let next = metas.last().map_or(self.next_offset, |last| last.last_offset + 1);
+            metas.push(self.check_copied(&batch.header, &batch.bytes, next, codecs)?);
             bytes += batch.bytes.len();
-            metas.push(meta);
         }
         if bytes == records.len() {
             return self.write(now, disk, codecs, records.pieces(), &metas, -1);
@@ -288,6 +294,32 @@ impl Log {
         self.write(now, disk, codecs, whole.pieces(), &metas, -1)
     }
 
+    /// Checks a batch that a leader sent, and that may begin at `next` or later.
+    #[inline(always)]
+    fn check_copied(
+        &self,
+        header: &BatchHeader,
+        batch: &Rope,
+        next: i64,
+        codecs: &dyn Codecs,
+    ) -> Result<BatchMeta, AppendError> {
+        header.check_crc(batch, codecs).map_err(|_| self.corrupt(header))?;
+        let mut meta = BatchMeta::from(header);
+        if header.is_control() {
+            meta.producer = ProducerBatch::read(header, batch);
+        }
+        if meta.base_offset < next || header.last_offset_delta < 0 || meta.last_offset < meta.base_offset {
+            return Err(AppendError::UnexpectedOffset {
+                log: self.name().into(),
+                first_offset: meta.base_offset,
+                log_end_offset: next,
+            });
+        }
+        Ok(meta)
+    }
+
+    #[cold]
+    #[inline(never)]
     fn corrupt(&self, header: &BatchHeader) -> AppendError {
         let message = alloc::format!(
             "Record is corrupt (stored crc = {}) in topic partition {}.",
@@ -298,6 +330,8 @@ impl Log {
     }
 
     /// The framing is wrong: Kafka calls old formats invalid, the rest corrupt.
+    #[cold]
+    #[inline(never)]
     fn unreadable(&self, error: BatchError) -> AppendError {
         let message = alloc::format!("{error} in topic partition {}.", self.name());
         match error {
@@ -316,24 +350,42 @@ impl Log {
         metas: &[BatchMeta],
         log_append_time: i64,
     ) -> Result<AppendInfo, AppendError> {
+        match metas {
+            // Compiled for exactly one batch, this has no loops.
+            [one] => self.write_all(now, disk, codecs, pieces, core::slice::from_ref(one), log_append_time),
+            _ => self.write_all(now, disk, codecs, pieces, metas, log_append_time),
+        }
+    }
+
+    #[inline(always)]
+    fn write_all(
+        &mut self,
+        now: Now,
+        disk: &mut dyn Disk,
+        codecs: &dyn Codecs,
+        pieces: &[Bytes],
+        metas: &[BatchMeta],
+        log_append_time: i64,
+    ) -> Result<AppendInfo, AppendError> {
         let (Some(first), Some(last)) = (metas.first(), metas.last()) else {
             return Ok(self.nothing_appended());
         };
-        let bytes: usize = metas.iter().map(|b| b.size as usize).sum();
+        let (mut bytes, mut max_timestamp) = (0, i64::MIN);
         for meta in metas {
+            bytes += meta.size as usize;
+            max_timestamp = max_timestamp.max(meta.max_timestamp);
             if meta.leader_epoch >= 0 && self.epochs.latest().is_none_or(|e| e.epoch != meta.leader_epoch) {
                 self.assign_epoch(disk, meta.leader_epoch, meta.base_offset);
             }
         }
-        let max_timestamp = metas.iter().map(|b| b.max_timestamp).max().expect("there is a first");
         let params = RollParams { now_ms: now.wall_ms, bytes, max_timestamp, last_offset: last.last_offset };
         let rolled = self.maybe_roll(now, disk, codecs, &params, first.base_offset)?;
         let config = &self.config;
         let segment = self.segments.last_mut().expect("never empty");
         let mut position = segment.size;
         segment.append(disk, config, now.wall_ms, pieces, metas).map_err(AppendError::Disk)?;
-        for &batch in metas {
-            self.tail.push(TailBatch { segment_base: segment.base, position, batch });
+        for batch in metas {
+            self.tail.push(TailBatch::new(segment.base, position, batch));
             position += batch.size;
         }
         for meta in metas {
@@ -344,7 +396,10 @@ impl Log {
             }
         }
         self.producers.covered = last.last_offset + 1;
-        let marks = metas.iter().map(BatchMeta::mark).collect();
+        let marks = match metas {
+            [one] => BatchMarks::from_buf([one.mark()]),
+            _ => metas.iter().map(BatchMeta::mark).collect(),
+        };
         self.next_offset = last.last_offset + 1;
         if self.next_offset - self.recovery_point >= self.config.flush_messages {
             self.flush(now, disk);
@@ -363,6 +418,7 @@ impl Log {
     }
 
     /// A transaction that was aborted goes into the index of the segment that holds its marker.
+    #[inline(never)]
     pub(super) fn index_aborted(
         &mut self,
         disk: &mut dyn Disk,
@@ -391,6 +447,7 @@ impl Log {
         }
     }
 
+    #[inline(always)]
     fn maybe_roll(
         &mut self,
         now: Now,
@@ -416,6 +473,8 @@ impl Log {
     }
 
     /// Begins a new segment; the old ones are flushed, and the recovery point follows when they are durable.
+    #[cold]
+    #[inline(never)]
     pub(super) fn roll(
         &mut self,
         now: Now,
@@ -446,6 +505,8 @@ impl Log {
     }
 }
 
+#[cold]
+#[inline(never)]
 fn invalid(message: alloc::string::String) -> AppendError {
     AppendError::InvalidRecord { message, record_errors: alloc::vec::Vec::new() }
 }

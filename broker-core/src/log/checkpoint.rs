@@ -107,7 +107,15 @@ pub fn offsets_text<'a>(offsets: impl Iterator<Item = (&'a str, i32, i64)>) -> S
     let mut lines = String::new();
     let mut count = 0;
     for (topic, partition, offset) in offsets {
-        writeln!(lines, "{topic} {partition} {offset}").expect("writing to a string");
+        // Written every few seconds for every partition: with `write!`, that was much of what an idle broker does.
+        lines.extend([
+            topic,
+            " ",
+            itoa::Buffer::new().format(partition),
+            " ",
+            itoa::Buffer::new().format(offset),
+            "\n",
+        ]);
         count += 1;
     }
     text(count, |text| text.push_str(&lines))

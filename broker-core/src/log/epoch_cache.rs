@@ -103,6 +103,7 @@ impl EpochCache {
     }
 
     /// The largest epoch that is not above `epoch`, and where it ended, given the log end offset.
+    #[inline]
     pub fn end_offset_for(&self, epoch: i32, log_end_offset: i64) -> EpochEnd {
         let undefined = EpochEnd { epoch: -1, offset: -1 };
         let Some(latest) = self.latest() else { return undefined };
@@ -112,6 +113,11 @@ impl EpochCache {
         if epoch == latest.epoch {
             return EpochEnd { epoch, offset: log_end_offset };
         }
+        self.end_of_earlier(epoch)
+    }
+
+    #[inline(never)]
+    fn end_of_earlier(&self, epoch: i32) -> EpochEnd {
         let higher = self.entries.partition_point(|entry| entry.epoch <= epoch);
         let offset = self.entries[higher].start_offset;
         match higher.checked_sub(1) {

@@ -185,6 +185,11 @@ impl Log {
         self.flusher.take_issued()
     }
 
+    /// Whether [`Log::take_tickets`] has any to give.
+    pub fn has_tickets(&self) -> bool {
+        !self.flusher.issued.is_empty()
+    }
+
     /// A ticket of [`Log::take_tickets`] came back.
     pub fn synced(&mut self, ticket: Ticket, result: Result<(), DiskError>) -> Synced {
         if let Some(cleaning) = &mut self.cleaning {

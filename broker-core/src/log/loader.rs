@@ -425,7 +425,7 @@ impl Loader<'_> {
         let mut position = entry.position;
         let scanned = last.scan(self.disk, position, |header| {
             let batch = BatchMeta::from(header);
-            end.tail.push(TailBatch { segment_base: last.base, position, batch });
+            end.tail.push(TailBatch::new(last.base, position, &batch));
             end.next_offset = batch.last_offset.saturating_add(1);
             position += batch.size;
             false

@@ -46,6 +46,23 @@ struct Producer {
     transaction_first_offset: Option<i64>,
 }
 
+impl Producer {
+    #[inline(always)]
+    fn remember(&mut self, batch: &ProducerBatch, first_offset: i64, last_offset: i64) {
+        self.last_timestamp = batch.timestamp;
+        if self.batches.len() == REMEMBERED {
+            self.batches.pop_front();
+        }
+        self.batches.push_back(Appended {
+            first_sequence: batch.first_sequence,
+            last_sequence: batch.last_sequence,
+            first_offset,
+            last_offset,
+            timestamp: batch.timestamp,
+        });
+    }
+}
+
 /// A batch that lies in the log already.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Duplicate {
@@ -294,7 +311,26 @@ impl Producers {
     }
 
     /// Learns a batch that was appended, by whomever. The transaction that it ended.
+    #[inline(always)]
     pub fn appended(
+        &mut self,
+        batch: &ProducerBatch,
+        first_offset: i64,
+        last_offset: i64,
+    ) -> Option<CompletedTxn> {
+        // A producer that is known goes on, outside of transactions.
+        if !batch.control
+            && !batch.transactional
+            && let Some(producer) = self.by_id.get_mut(&batch.id).filter(|known| known.epoch == batch.epoch)
+        {
+            producer.remember(batch, first_offset, last_offset);
+            return None;
+        }
+        self.any_appended(batch, first_offset, last_offset)
+    }
+
+    #[inline(never)]
+    fn any_appended(
         &mut self,
         batch: &ProducerBatch,
         first_offset: i64,
@@ -330,16 +366,7 @@ impl Producers {
             self.ongoing.insert(first_offset, batch.id);
             self.first_unstable = self.first_unstable.min(first_offset);
         }
-        if producer.batches.len() == REMEMBERED {
-            producer.batches.pop_front();
-        }
-        producer.batches.push_back(Appended {
-            first_sequence: batch.first_sequence,
-            last_sequence: batch.last_sequence,
-            first_offset,
-            last_offset,
-            timestamp: batch.timestamp,
-        });
+        producer.remember(batch, first_offset, last_offset);
         None
     }
 
@@ -454,6 +481,7 @@ impl Producers {
     pub fn check_invariants(&self) {
         if self.first_unstable == i64::MAX {
             assert!(self.ongoing.is_empty() && self.unreplicated.is_empty(), "nothing is unstable");
+            return;
         }
         for (first, id) in &self.ongoing {
             assert_eq!(self.open_transaction(*id), Some(*first), "an open transaction is its producer's");

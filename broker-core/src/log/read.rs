@@ -3,6 +3,8 @@
 //! A read stays in one segment and returns the disk's own chunks. At the tail the cache of the last batches gives both
 //! ends; elsewhere the offset index leads to within `index.interval.bytes`, and headers are read from there.
 
+use core::ops::Range;
+
 use wire::batch::{Batch, BatchHeader};
 use wire::{Codecs, Rope};
 
@@ -24,10 +26,49 @@ impl Log {
         max_bytes: usize,
         min_one: bool,
     ) -> Result<FetchData, ReadError> {
-        let (start, first) = self.locate(disk, offset)?;
         let mut records = Rope::new();
+        let start = self.read_into(disk, offset..up_to, max_bytes, min_one, &mut records)?;
+        Ok(FetchData { records, start })
+    }
+
+    /// The same into a rope of the caller; where the read begins.
+    #[inline]
+    pub fn read_into(
+        &self,
+        disk: &mut dyn Disk,
+        offsets: Range<i64>,
+        max_bytes: usize,
+        min_one: bool,
+        records: &mut Rope,
+    ) -> Result<OffsetMetadata, ReadError> {
+        // Who keeps up asks for the last batch.
+        let (active, offset) = (self.active(), offsets.start);
+        if let Some(last) = self.tail.last_from(offset)
+            && (last.segment_base, last.end()) == (active.base, active.size)
+            && offset >= self.log_start_offset
+            && offsets.end >= self.next_offset
+            && last.size as usize <= max_bytes
+        {
+            disk.read(active.log, u64::from(last.position), last.size as usize, records)
+                .map_err(ReadError::Disk)?;
+            return Ok(OffsetMetadata { offset, segment_base: active.base, position: last.position });
+        }
+        self.read_anywhere(disk, offsets, max_bytes, min_one, records)
+    }
+
+    #[inline(never)]
+    fn read_anywhere(
+        &self,
+        disk: &mut dyn Disk,
+        offsets: Range<i64>,
+        max_bytes: usize,
+        min_one: bool,
+        records: &mut Rope,
+    ) -> Result<OffsetMetadata, ReadError> {
+        let Range { start: offset, end: up_to } = offsets;
+        let (start, first) = self.locate(disk, offset)?;
         let Some(first) = first.filter(|first| first.last_offset < up_to) else {
-            return Ok(FetchData { records, start });
+            return Ok(start);
         };
         let segment = &self.segments[self.segment_of(start.segment_base)];
         let limit =
@@ -37,8 +78,8 @@ impl Log {
             end = start.position + first.size;
         }
         let len = (end - start.position) as usize;
-        disk.read(segment.log, u64::from(start.position), len, &mut records).map_err(ReadError::Disk)?;
-        Ok(FetchData { records, start })
+        disk.read(segment.log, u64::from(start.position), len, records).map_err(ReadError::Disk)?;
+        Ok(start)
     }
 
     /// Where an offset between log start and log end lies.
@@ -75,7 +116,7 @@ impl Log {
         }
         if let Some(hit) = self.tail.find(offset) {
             let start = OffsetMetadata { offset, segment_base: hit.segment_base, position: hit.position };
-            return Ok((start, Some(Found { last_offset: hit.batch.last_offset, size: hit.batch.size })));
+            return Ok((start, Some(Found { last_offset: hit.last_offset, size: hit.size })));
         }
         // What compaction has removed leaves gaps: then the next segment's first batch is the one.
         for segment in &self.segments[self.segment_of(offset)..] {

@@ -1,6 +1,8 @@
 //! A segment: a file of record batches, its offset index, its time index and its transaction index.
 
 use alloc::string::String;
+use core::fmt::Write;
+
 use bytes::Bytes;
 use wire::batch::{BatchError, BatchHeader, HEADER_LEN};
 use wire::drive::Now;
@@ -13,7 +15,12 @@ use crate::disk::{Disk, DiskError, FileId, Ticket};
 
 /// A path in a log's directory: `DIR/00000000000000000042.log`.
 pub(super) fn path(dir: &str, base: i64, ext: &str) -> String {
-    alloc::format!("{dir}/{base:020}.{ext}")
+    let mut path = String::with_capacity(dir.len() + ext.len() + 22);
+    path.extend([dir, "/"]);
+    // Formatting pads one zero at a time, and a cluster with groups opens hundreds of logs.
+    path.push_str(&"0000000000000000000"[base.checked_ilog10().unwrap_or(0) as usize..]);
+    write!(path, "{base}.{ext}").expect("a string takes everything");
+    path
 }
 
 /// Names the file in a disk's error.
@@ -89,7 +96,7 @@ impl Segment {
         suffix: &str,
         now_ms: i64,
     ) -> Result<Segment, LogError> {
-        let path = |dir, base, ext: &str| path(dir, base, &alloc::format!("{ext}{suffix}"));
+        let path = |dir, base, ext: &str| path(dir, base, ext) + suffix;
         let log_path = path(dir, base, "log");
         let log = disk.open(&log_path, true).map_err(at(&log_path))?;
         let len = disk.len(log).map_err(at(&log_path))?;
@@ -130,6 +137,7 @@ impl Segment {
     }
 
     /// Whether it must make place for a new one before this append.
+    #[inline(always)]
     pub fn should_roll(
         &mut self,
         disk: &mut dyn Disk,
@@ -153,6 +161,7 @@ impl Segment {
         Ok(waited > config.segment_ms.saturating_sub(self.jitter_ms))
     }
 
+    #[inline(always)]
     fn time_waited(&mut self, disk: &mut dyn Disk, now_ms: i64, timestamp: i64) -> Result<i64, DiskError> {
         Ok(match self.first_timestamp(disk)? {
             Some(first) if first >= 0 => timestamp.saturating_sub(first),
@@ -161,6 +170,7 @@ impl Segment {
     }
 
     /// The largest timestamp of its first batch; `None` while it is empty.
+    #[inline]
     pub fn first_timestamp(&mut self, disk: &mut dyn Disk) -> Result<Option<i64>, DiskError> {
         if self.first_timestamp.is_none() && self.size > 0 {
             self.first_timestamp = self.header_at(disk, 0)?.ok().map(|header| header.max_timestamp);
@@ -174,6 +184,7 @@ impl Segment {
     }
 
     /// Appends batches, and index entries before each batch that is more than `index.interval.bytes` behind the last.
+    #[inline(always)]
     pub fn append(
         &mut self,
         disk: &mut dyn Disk,
@@ -198,6 +209,7 @@ impl Segment {
     }
 
     /// Takes a batch into the time stamps and, when one is due, adds an entry to both indexes.
+    #[inline(always)]
     pub fn index(
         &mut self,
         disk: &mut dyn Disk,
@@ -223,6 +235,7 @@ impl Segment {
     }
 
     /// The header of the batch at a position, which lies whole in the file.
+    #[inline(never)]
     pub fn header_at(
         &self,
         disk: &mut dyn Disk,

@@ -12,12 +12,19 @@ const CAPACITY: usize = 128;
 pub(super) struct TailBatch {
     pub segment_base: i64,
     pub position: u32,
-    pub batch: BatchMeta,
+    pub size: u32,
+    base_offset: i64,
+    pub last_offset: i64,
 }
 
 impl TailBatch {
+    pub fn new(segment_base: i64, position: u32, batch: &BatchMeta) -> TailBatch {
+        let BatchMeta { size, base_offset, last_offset, .. } = *batch;
+        TailBatch { segment_base, position, size, base_offset, last_offset }
+    }
+
     pub fn end(&self) -> u32 {
-        self.position + self.batch.size
+        self.position + self.size
     }
 }
 
@@ -28,6 +35,7 @@ pub(super) struct Tail {
 }
 
 impl Tail {
+    #[inline]
     pub fn push(&mut self, batch: TailBatch) {
         if self.batches.len() == CAPACITY {
             self.batches.pop_front();
@@ -41,7 +49,7 @@ impl Tail {
 
     /// Forgets batches that reach to `offset` or beyond.
     pub fn truncate_to(&mut self, offset: i64) {
-        while self.batches.back().is_some_and(|last| last.batch.last_offset >= offset) {
+        while self.batches.back().is_some_and(|last| last.last_offset >= offset) {
             self.batches.pop_back();
         }
     }
@@ -53,21 +61,27 @@ impl Tail {
         }
     }
 
+    /// The last batch, if it begins at `offset`.
+    #[inline]
+    pub fn last_from(&self, offset: i64) -> Option<&TailBatch> {
+        self.batches.back().filter(|last| last.base_offset == offset)
+    }
+
     /// The first batch that reaches to `offset`, if this cache knows it for certain.
     pub fn find(&self, offset: i64) -> Option<TailBatch> {
-        if offset < self.batches.front()?.batch.base_offset {
+        if offset < self.batches.front()?.base_offset {
             return None;
         }
-        let i = self.batches.partition_point(|b| b.batch.last_offset < offset);
+        let i = self.batches.partition_point(|b| b.last_offset < offset);
         self.batches.get(i).copied()
     }
 
     /// The end, in its segment's file, of the last whole batch that ends at or before `limit` and lies below `up_to`;
     /// `None` if this cache does not reach back to there.
     pub fn end_before(&self, segment_base: i64, limit: u32, up_to: i64) -> Option<u32> {
-        let after = self.batches.partition_point(|b| {
-            (b.segment_base, b.end()) <= (segment_base, limit) && b.batch.last_offset < up_to
-        });
+        let after = self
+            .batches
+            .partition_point(|b| (b.segment_base, b.end()) <= (segment_base, limit) && b.last_offset < up_to);
         let last = self.batches.get(after.checked_sub(1)?)?;
         (last.segment_base == segment_base).then(|| last.end())
     }

@@ -1,17 +1,18 @@
 //! What a leader checks of a batch before it appends it, and how it stamps it: Kafka's `LogValidator`.
 //!
 //! The usual batch (one, uncompressed or compressed as it should stay, CreateTime) is read once, without an allocation
-//! or a copy: only its first 16 bytes are written anew, the rest is shared. Bytes are made only where Kafka makes them
+//! or a copy: only its first 16 bytes are written anew, the rest is shared if it is large.
+//! Bytes are made only where Kafka makes them
 //! too: another compression, wrong inner offsets, a wrong largest timestamp.
 
 use alloc::borrow::Cow;
+use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use smallvec::SmallVec;
 use wire::batch::{
-    Batch, BatchBuilder, BatchError, BatchHeader, BatchOptions, CRC_FROM, HEADER_LEN, RecordIter,
-    patch_first_16,
+    BatchBuilder, BatchError, BatchHeader, BatchOptions, CRC_FROM, HEADER_LEN, RecordIter, patch_first_16,
 };
 use wire::{CodecError, Codecs, Compression, Rope};
 
@@ -19,6 +20,8 @@ use super::{AppendError, Log, LogConfig, Origin, RecordError, TargetCompression,
 
 /// A batch is never decompressed to more than a request may have (`socket.request.max.bytes`).
 const DECOMPRESSED_LIMIT: usize = 100 << 20;
+/// A smaller batch is copied to be stamped: that takes less than to handle two pieces.
+const SHARED_FROM: usize = 1_024;
 /// So many records at fault are told.
 const ERRORS_TOLD: usize = 3;
 
@@ -33,9 +36,12 @@ pub(super) struct Validator<'a> {
     pub origin: Origin,
 }
 
+/// The bytes of an append.
+pub(super) type Pieces = SmallVec<[Bytes; 2]>;
+
 /// A batch that may be appended.
 pub(super) struct Validated {
-    pub bytes: Rope,
+    pub size: usize,
     pub count: i32,
     pub max_timestamp: i64,
     pub crc: u32,
@@ -52,14 +58,21 @@ struct Seen {
     errors: Vec<RecordError>,
 }
 
+#[cold]
+#[inline(never)]
 fn invalid(message: String) -> AppendError {
     AppendError::InvalidRecord { message, record_errors: Vec::new() }
 }
 
 impl Validator<'_> {
-    /// Checks a batch and gives it its offset, leader epoch and timestamps.
-    pub fn validate(&self, batch: &Batch, base_offset: i64) -> Result<Validated, AppendError> {
-        let header = &batch.header;
+    /// Checks a batch and gives it its offset, leader epoch and timestamps. Its bytes are added to `out`.
+    pub fn validate(
+        &self,
+        header: &BatchHeader,
+        batch: &Rope,
+        base_offset: i64,
+        out: &mut Pieces,
+    ) -> Result<Validated, AppendError> {
         self.check_header(header)?;
         let source = header.compression().map_err(|error| self.corrupt(header, error))?;
         let target = match self.config.compression {
@@ -68,7 +81,7 @@ impl Validator<'_> {
             TargetCompression::Fixed { .. } if header.is_control() && source == Compression::None => source,
             TargetCompression::Fixed { codec, .. } => codec,
         };
-        let raw = batch.bytes.tail(HEADER_LEN);
+        let raw = batch.tail(HEADER_LEN);
         let records = match source {
             Compression::None => raw,
             codec => Cow::Owned(
@@ -77,14 +90,17 @@ impl Validator<'_> {
                     .map_err(|error| self.undecompressed(error))?,
             ),
         };
-        let seen = self.check_records(header, &records)?;
+        let seen = match self.skim_records(header, &records) {
+            Some(seen) => seen,
+            None => self.check_records(header, &records)?,
+        };
         let compressed = source != Compression::None || target != Compression::None;
         if source != target || compressed && !seen.consecutive {
-            return self.rebuild(header, &records, target, base_offset);
+            return self.rebuild(header, &records, target, base_offset, out);
         }
         let max_timestamp = self.max_timestamp(&seen);
-        let (bytes, crc) = self.stamp(batch, base_offset, max_timestamp);
-        Ok(Validated { bytes, count: seen.count, max_timestamp, crc })
+        let crc = self.stamp(header, batch, base_offset, max_timestamp, out);
+        Ok(Validated { size: batch.len(), count: seen.count, max_timestamp, crc })
     }
 
     fn max_timestamp(&self, seen: &Seen) -> i64 {
@@ -134,6 +150,35 @@ impl Validator<'_> {
         Ok(())
     }
 
+    /// What [`Validator::check_records`] says of records that are beyond doubt: their timestamps are judged together.
+    #[inline(never)]
+    fn skim_records(&self, header: &BatchHeader, records: &[u8]) -> Option<Seen> {
+        if header.timestamp_type() == wire::batch::TimestampType::LogAppendTime {
+            return None;
+        }
+        let (mut next, mut oldest, mut newest) = (header.base_offset, i64::MAX, -1);
+        for record in RecordIter::new(header, records) {
+            let record = record.ok()?;
+            if record.offset != next || self.config.compact && record.key.is_none() {
+                return None;
+            }
+            (next, oldest, newest) =
+                (next.wrapping_add(1), oldest.min(record.timestamp), newest.max(record.timestamp));
+        }
+        let seen =
+            Seen { count: header.record_count, max_timestamp: newest, consecutive: true, ..Seen::default() };
+        (self.is_timely(oldest) && self.is_timely(newest)).then_some(seen)
+    }
+
+    fn is_timely(&self, timestamp: i64) -> bool {
+        // Differences of hostile timestamps wrap; in 128 bits they do not.
+        let age = i128::from(self.now_ms) - i128::from(timestamp);
+        age <= i128::from(self.config.timestamp_before_max_ms)
+            && -age <= i128::from(self.config.timestamp_after_max_ms)
+    }
+
+    #[cold]
+    #[inline(never)]
     fn check_records(&self, header: &BatchHeader, records: &[u8]) -> Result<Seen, AppendError> {
         let mut seen = Seen { consecutive: true, max_timestamp: -1, ..Seen::default() };
         let stamped_by_producer = header.timestamp_type() == wire::batch::TimestampType::LogAppendTime;
@@ -165,9 +210,7 @@ impl Validator<'_> {
 
     fn check_timestamp(&self, seen: &mut Seen, index: i32, timestamp: i64, offset: i64) {
         let (before, after) = (self.config.timestamp_before_max_ms, self.config.timestamp_after_max_ms);
-        // Differences of hostile timestamps wrap; in 128 bits they do not.
-        let age = i128::from(self.now_ms) - i128::from(timestamp);
-        if age <= i128::from(before) && -age <= i128::from(after) {
+        if self.is_timely(timestamp) {
             return;
         }
         seen.bad_timestamp = true;
@@ -182,12 +225,16 @@ impl Validator<'_> {
         });
     }
 
+    #[cold]
+    #[inline(never)]
     fn corrupt(&self, header: &BatchHeader, error: BatchError) -> AppendError {
         let message =
             alloc::format!("{error} (stored crc = {}) in topic partition {}.", header.crc, self.log.name());
         AppendError::Corrupt { message }
     }
 
+    #[cold]
+    #[inline(never)]
     fn undecompressed(&self, error: CodecError) -> AppendError {
         let message = alloc::format!("{error} in topic partition {}.", self.log.name());
         match error {
@@ -197,41 +244,62 @@ impl Validator<'_> {
         }
     }
 
-    /// The batch with its offset and leader epoch, and with its timestamps where they must change, and its CRC.
-    /// Records are shared.
-    fn stamp(&self, batch: &Batch, base_offset: i64, max_timestamp: i64) -> (Rope, u32) {
+    /// Adds the batch to `out` with its offset and leader epoch, and with its timestamps where they must change; its CRC.
+    /// Records are shared, unless they are few.
+    fn stamp(
+        &self,
+        header: &BatchHeader,
+        batch: &Rope,
+        base_offset: i64,
+        max_timestamp: i64,
+        out: &mut Pieces,
+    ) -> u32 {
         let log_append_time = self.config.timestamp_type == TimestampType::LogAppendTime;
-        if !log_append_time && batch.header.max_timestamp == max_timestamp {
+        if !log_append_time && header.max_timestamp == max_timestamp {
+            if let [small] = batch.pieces()
+                && small.len() < SHARED_FROM
+            {
+                let mut whole = Box::<[u8]>::from(&small[..]);
+                let first = whole.first_chunk_mut().expect("it has a header");
+                *first = patch_first_16(first, base_offset, self.leader_epoch);
+                out.push(Bytes::from(whole));
+                return header.crc;
+            }
             let mut first = [0; 16];
-            batch.bytes.copy_to(0, &mut first);
-            let first = patch_first_16(&first, base_offset, self.leader_epoch);
-            let mut bytes = Rope::from(Bytes::copy_from_slice(&first));
-            bytes.append(batch.bytes.slice(16, batch.bytes.len() - 16));
-            return (bytes, batch.header.crc);
+            batch.copy_to(0, &mut first);
+            let first: Box<[u8]> = Box::new(patch_first_16(&first, base_offset, self.leader_epoch));
+            out.push(Bytes::from(first));
+            match batch.pieces() {
+                [one] => out.push(one.slice(16..)),
+                _ => out.extend(batch.slice(16, batch.len() - 16).into_pieces()),
+            }
+            return header.crc;
         }
-        let mut header = batch.header;
+        let mut header = *header;
         header.base_offset = base_offset;
         header.partition_leader_epoch = self.leader_epoch;
         header.max_timestamp = max_timestamp;
         header.attributes.0 = (header.attributes.0 & !8) | if log_append_time { 8 } else { 0 };
-        let records = batch.bytes.slice(HEADER_LEN, batch.bytes.len() - HEADER_LEN);
+        let records = batch.slice(HEADER_LEN, batch.len() - HEADER_LEN);
         let mut crc = self.codecs.crc32c(0, &header.to_bytes()[CRC_FROM..]);
         for piece in records.pieces() {
             crc = self.codecs.crc32c(crc, piece);
         }
         header.crc = crc;
-        let mut bytes = Rope::from(Bytes::copy_from_slice(&header.to_bytes()));
-        bytes.append(records);
-        (bytes, crc)
+        out.push(Bytes::copy_from_slice(&header.to_bytes()));
+        out.extend(records.into_pieces());
+        crc
     }
 
     /// The batch made anew: compressed otherwise, or with the inner offsets that it should have had.
+    #[inline(never)]
     fn rebuild(
         &self,
         header: &BatchHeader,
         records: &[u8],
         target: Compression,
         base_offset: i64,
+        out: &mut Pieces,
     ) -> Result<Validated, AppendError> {
         let mut builder = BatchBuilder::with_capacity(HEADER_LEN + records.len());
         for record in RecordIter::new(header, records).map_while(Result::ok) {
@@ -262,7 +330,9 @@ impl Validator<'_> {
         };
         let bytes = builder.finish(self.codecs, &options).map_err(|error| self.corrupt(header, error))?;
         let crc = BatchHeader::parse(&bytes).expect("just built").crc;
-        Ok(Validated { bytes: Rope::from(bytes), count, max_timestamp, crc })
+        let size = bytes.len();
+        out.push(bytes);
+        Ok(Validated { size, count, max_timestamp, crc })
     }
 }
 

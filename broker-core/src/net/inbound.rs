@@ -110,27 +110,32 @@ impl Inbound {
         self.gone
     }
 
-    /// A frame arrived: returned if it can be handled now.
-    #[inline]
+    /// A frame arrived: whether it can be handled now. If not, it is taken away.
+    #[inline(always)]
     pub(super) fn arrived(
         &mut self,
         now: Instant,
         conn: ConnId,
-        frame: Rope,
+        frame: &mut Rope,
         out: &mut Outputs,
-    ) -> Option<Rope> {
+    ) -> bool {
         self.last_active = now;
         if !self.muted && !self.jammed && self.queue.is_empty() {
             self.muted = true;
-            return Some(frame);
+            return true;
         }
+        self.enqueue(conn, core::mem::take(frame), out);
+        false
+    }
+
+    #[inline(never)]
+    fn enqueue(&mut self, conn: ConnId, frame: Rope, out: &mut Outputs) {
         self.queued_bytes += frame.len();
         self.queue.push_back(frame);
         if !self.paused && (self.queue.len() >= MAX_QUEUED || self.queued_bytes >= MAX_QUEUED_BYTES) {
             self.paused = true;
             out.items.push(Output::Pause { conn });
         }
-        None
     }
 
     /// Who sent the request that is about to be handled, and how large it is.

@@ -14,7 +14,7 @@ mod outbound;
 mod throttle;
 mod token;
 
-use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::hash::{BuildHasherDefault, Hasher};
@@ -23,6 +23,7 @@ use hashbrown::HashMap;
 use wire::drive::{ConnError, ConnId, Endpoint, Instant, Nanos, Now};
 use wire::frame::{encode_any_response, encode_request, encode_response, encode_response_at};
 use wire::messages::{AnyResponse, EnvelopeResponse};
+use wire::sorted::DueSet;
 use wire::{ApiKey, EncodeError, Message, Request, Rope};
 
 pub use call::{
@@ -92,13 +93,13 @@ impl Conns {
         self.slots[slot as usize].take().map(|(_, conn)| conn)
     }
 
-    #[inline]
+    #[inline(always)]
     fn get_mut(&mut self, id: ConnId) -> Option<&mut Conn> {
         let slot = *self.index.get(&id)?;
         self.slots[slot as usize].as_mut().map(|(_, conn)| conn)
     }
 
-    #[inline]
+    #[inline(always)]
     fn inbound(&mut self, id: ConnId) -> Option<&mut Inbound> {
         match self.get_mut(id)? {
             Conn::In(inbound) => Some(inbound),
@@ -111,15 +112,16 @@ impl Conns {
 pub enum Arrived {
     /// A request to handle now.
     Request {
-        /// Where it came from.
-        conn: ConnId,
-        /// The listener of that connection.
+        /// The listener of its connection.
         listener: Listener,
-        /// Header and body.
-        frame: Rope,
     },
-    /// The answer to a request of this node.
-    Answer(Call, CallOutcome),
+    /// The answer to a request of this node: its body is left of the frame.
+    Answer {
+        /// Whose request it was.
+        call: Call,
+        /// The version of the request.
+        version: i16,
+    },
     /// Nothing to do now: it waits its turn, or its connection is gone.
     Nothing,
 }
@@ -144,7 +146,7 @@ pub struct Net {
     idle_due: Option<Instant>,
     quotas: ClientQuotas,
     /// Inbound connections that are answered and stay muted, and until when.
-    throttled: BTreeSet<(Instant, ConnId)>,
+    throttled: DueSet<(Instant, ConnId)>,
 }
 
 impl Net {
@@ -171,7 +173,7 @@ impl Net {
             calls_due: None,
             idle_due: None,
             quotas: ClientQuotas::new(config),
-            throttled: BTreeSet::new(),
+            throttled: DueSet::default(),
         }
     }
 
@@ -224,7 +226,7 @@ impl Net {
     fn respond_frame(&mut self, out: &mut Outputs, token: RequestToken, frame: Result<Rope, EncodeError>) {
         let frame = frame.unwrap_or_else(|e| panic!("the answer to {} v{}: {e}", token.key, token.version));
         match token.envelope {
-            None => self.answered(out, token, Some(frame)),
+            None => self.respond_encoded(out, token, frame),
             Some(envelope) => {
                 let data = frame.slice(4, frame.len() - 4).to_bytes();
                 let wrapped = EnvelopeResponse { response_data: Some((&data[..]).into()), error_code: 0 };
@@ -279,7 +281,15 @@ impl Net {
     #[inline]
     pub fn respond_encoded(&mut self, out: &mut Outputs, token: RequestToken, frame: Rope) {
         assert!(token.envelope.is_none(), "a request in an Envelope is answered in one");
-        self.answered(out, token, Some(frame));
+        match self.conns.inbound(token.conn) {
+            Some(inbound) if !inbound.is_gone() && inbound.throttled_until().is_none() => {
+                out.items.push(Output::Send { conn: token.conn, frame });
+                if inbound.unmute() {
+                    self.ready.push_back(token.conn);
+                }
+            }
+            _ => self.answered(out, token, Some(frame)),
+        }
     }
 
     /// A request that has no answer (acks=0) is done.
@@ -287,7 +297,7 @@ impl Net {
         self.answered(out, token, None);
     }
 
-    #[inline]
+    #[inline(never)]
     fn answered(&mut self, out: &mut Outputs, token: RequestToken, frame: Option<Rope>) {
         let Some(inbound) = self.conns.inbound(token.conn) else { return };
         match frame {
@@ -315,6 +325,8 @@ impl Net {
     }
 
     /// Closes a connection because of what came over it.
+    #[cold]
+    #[inline(never)]
     pub fn close(&mut self, out: &mut Outputs, conn: ConnId, why: impl Into<String>) {
         let Some(state) = self.conns.remove(conn) else { return };
         if matches!(&state, Conn::In(inbound) if inbound.is_gone()) {
@@ -337,15 +349,15 @@ impl Net {
         self.arm_idle(now.mono);
     }
 
-    /// A frame arrived.
-    #[inline]
-    pub fn frame(&mut self, now: Now, out: &mut Outputs, conn: ConnId, frame: Rope) -> Arrived {
+    /// A frame arrived. It is taken away if it has to wait.
+    #[inline(always)]
+    pub fn frame(&mut self, now: Now, out: &mut Outputs, conn: ConnId, frame: &mut Rope) -> Arrived {
         match self.conns.get_mut(conn) {
             Some(Conn::In(inbound)) => {
                 let listener = inbound.listener();
                 match inbound.arrived(now.mono, conn, frame, out) {
-                    Some(frame) => Arrived::Request { conn, listener, frame },
-                    None => Arrived::Nothing,
+                    true => Arrived::Request { listener },
+                    false => Arrived::Nothing,
                 }
             }
             Some(&mut Conn::Out(peer, class)) => self.answer(now, out, conn, (peer, class), frame),
@@ -439,7 +451,9 @@ impl Net {
         let key = (to, call.class());
         let node_id = self.node_id;
         let channel = self.channels.entry(key).or_insert_with(|| Channel::new(key.1, node_id));
-        channel.send(now.mono, out, api, now.mono + timeout, call, encode);
+        if channel.send(now.mono, out, api, now.mono + timeout, call, encode) {
+            return self.arm_calls(Some(now.mono + timeout));
+        }
         let due = channel.next_due();
         if channel.wants_connection(now.mono) {
             self.connect_if_wanted(now.mono, out, key);
@@ -448,6 +462,8 @@ impl Net {
     }
 
     /// Closes the connection of a class to a peer; calls under way on it end as disconnected.
+    #[cold]
+    #[inline(never)]
     pub fn disconnect(&mut self, now: Now, out: &mut Outputs, to: Peer, class: ConnClass) {
         let Some(channel) = self.channels.get_mut(&(to, class)) else { return };
         let conn = channel.conn();
@@ -464,17 +480,23 @@ impl Net {
         self.outcomes.pop_front()
     }
 
+    /// Whether neither an outcome nor a request waits to be taken.
+    pub fn is_drained(&self) -> bool {
+        self.outcomes.is_empty() && self.ready.is_empty()
+    }
+
+    #[inline(always)]
     fn answer(
         &mut self,
         now: Now,
         out: &mut Outputs,
         conn: ConnId,
         key: (Peer, ConnClass),
-        frame: Rope,
+        frame: &mut Rope,
     ) -> Arrived {
         let channel = self.channels.get_mut(&key).expect("a connection to a peer belongs to a channel");
         match channel.answer(now.mono, frame) {
-            Ok((call, outcome)) => Arrived::Answer(call, outcome),
+            Ok((call, version)) => Arrived::Answer { call, version },
             Err(why) => {
                 self.close(out, conn, why);
                 self.lost(key, now.mono, ConnError::Closed);
@@ -483,6 +505,8 @@ impl Net {
         }
     }
 
+    #[cold]
+    #[inline(never)]
     fn lost(&mut self, key: (Peer, ConnClass), now: Instant, why: ConnError) {
         let channel = self.channels.get_mut(&key).expect("a connection to a peer belongs to a channel");
         channel.lost(now, why, &mut self.outcomes);
@@ -490,6 +514,8 @@ impl Net {
         self.arm_calls(due);
     }
 
+    #[cold]
+    #[inline(never)]
     fn connect_if_wanted(&mut self, now: Instant, out: &mut Outputs, key: (Peer, ConnClass)) {
         let channel = self.channels.get_mut(&key).expect("only asked of channels that exist");
         if !channel.wants_connection(now) {
@@ -513,16 +539,15 @@ impl Net {
     // --- time
 
     /// Not later than the next thing to do without an input.
-    #[inline]
     pub fn deadline(&self) -> Option<Instant> {
-        let due = match (self.calls_due, self.idle_due) {
-            (Some(a), Some(b)) => Some(a.min(b)),
-            (a, b) => a.or(b),
-        };
-        match self.throttled.first() {
-            Some(&(until, _)) => Some(due.map_or(until, |due| due.min(until))),
-            None => due,
-        }
+        self.due().if_ever()
+    }
+
+    /// The same, or [`Instant::NEVER`].
+    #[inline(always)]
+    pub fn due(&self) -> Instant {
+        let throttled = self.throttled.first().map(|(until, _)| *until);
+        self.calls_due.unwrap_or(Instant::NEVER).or_sooner(self.idle_due).or_sooner(throttled)
     }
 
     /// Ends calls whose time is up, reconnects after backoffs, closes connections that idle, and takes requests again

@@ -4,6 +4,7 @@ use alloc::collections::VecDeque;
 use alloc::format;
 use alloc::string::String;
 
+use wire::direct::fetch;
 use wire::drive::{ConnError, ConnId, Instant, Nanos};
 use wire::frame::ResponseHeader;
 use wire::{ApiKey, Reader, Rope};
@@ -57,6 +58,8 @@ pub(super) struct Channel {
 }
 
 impl Channel {
+    #[cold]
+    #[inline(never)]
     pub(super) fn new(class: ConnClass, node_id: i32) -> Channel {
         Channel {
             class,
@@ -90,7 +93,8 @@ impl Channel {
         self.last_active
     }
 
-    /// Sends a request, or keeps it until the connection stands.
+    /// Sends a request, or keeps it until the connection stands. Whether it was sent.
+    #[inline(always)]
     pub(super) fn send(
         &mut self,
         now: Instant,
@@ -99,7 +103,7 @@ impl Channel {
         deadline: Instant,
         call: Call,
         encode: impl FnOnce(i32, &str) -> Rope,
-    ) {
+    ) -> bool {
         let correlation_id = self.next_correlation_id;
         self.next_correlation_id = self.next_correlation_id.wrapping_add(1) & i32::MAX;
         let frame = encode(correlation_id, &self.client_id);
@@ -109,8 +113,12 @@ impl Channel {
                 self.last_active = now;
                 out.items.push(Output::Send { conn, frame });
                 self.in_flight.push_back(pending);
+                true
             }
-            _ => self.waiting.push_back((pending, frame)),
+            _ => {
+                self.waiting.push_back((pending, frame));
+                false
+            }
         }
     }
 
@@ -204,13 +212,29 @@ impl Channel {
         self.state = State::Backoff { until: now + wait };
     }
 
-    /// A frame came: the answer to the oldest request, or why the connection must be closed.
-    pub(super) fn answer(&mut self, now: Instant, mut frame: Rope) -> Result<(Call, CallOutcome), String> {
+    /// A frame came: the oldest request, which it answers, with its version; or why the connection must be closed.
+    #[inline(always)]
+    pub(super) fn answer(&mut self, now: Instant, frame: &mut Rope) -> Result<(Call, i16), String> {
         self.last_active = now;
+        let start = match (self.in_flight.front(), frame.head()) {
+            (
+                Some(Pending { key: ApiKey::Fetch, version: fetch::VERSION, correlation_id, .. }),
+                &[a, b, c, d, 0, ..],
+            ) if i32::from_be_bytes([a, b, c, d]) == *correlation_id => 5,
+            _ => self.body_of_answer(frame)?,
+        };
+        frame.advance(start);
+        let pending = self.in_flight.pop_front().expect("its front was just looked at");
+        Ok((pending.call, pending.version))
+    }
+
+    /// Where the body begins, if the frame answers the oldest request.
+    #[inline(never)]
+    fn body_of_answer(&self, frame: &Rope) -> Result<usize, String> {
         let Some(pending) = self.in_flight.front() else {
             return Err("a response came to no request".into());
         };
-        let mut reader = Reader::new(&frame);
+        let mut reader = Reader::new(frame);
         let header = ResponseHeader::decode(&mut reader, pending.key, pending.version)
             .map_err(|e| format!("the header of a {} response: {e}", pending.key))?;
         if header.correlation_id != pending.correlation_id {
@@ -219,10 +243,7 @@ impl Channel {
                 header.correlation_id, pending.correlation_id
             ));
         }
-        let start = reader.position();
-        frame.advance(start);
-        let pending = self.in_flight.pop_front().expect("its front was just looked at");
-        Ok((pending.call, CallOutcome::Answered { body: frame, version: pending.version }))
+        Ok(reader.position())
     }
 
     /// Ends what has waited too long. If that was a sent request the connection goes with it, and with the connection

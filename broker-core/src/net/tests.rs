@@ -59,9 +59,9 @@ fn frame(text: &'static str) -> Rope {
 }
 
 fn arrives(net: &mut Net, out: &mut Outputs, text: &'static str) -> Option<String> {
-    match net.frame(at(0), out, ConnId(1), frame(text)) {
-        Arrived::Request { frame, .. } => Some(String::from_utf8(frame.to_bytes().to_vec()).unwrap()),
-        Arrived::Answer(..) => panic!("an inbound connection brings no answers"),
+    match net.frame(at(0), out, ConnId(1), &mut frame(text)) {
+        Arrived::Request { .. } => Some(text.into()),
+        Arrived::Answer { .. } => panic!("an inbound connection brings no answers"),
         Arrived::Nothing => None,
     }
 }
@@ -183,7 +183,7 @@ fn what_was_sent_before_the_peer_went_is_handled_and_not_answered() {
     let (mut net, mut out) = net();
     net.accepted(at(0), ConnId(1), Listener::Broker, "10.0.0.7".into());
     for text in ["a", "b", "c", "d"] {
-        net.frame(at(0), &mut out, ConnId(1), frame(text));
+        net.frame(at(0), &mut out, ConnId(1), &mut frame(text));
     }
     net.closed(at(1), ConnId(1), ConnError::Closed);
     assert_eq!(next(&mut net, &mut out), None, "the first one is still being handled");
@@ -277,8 +277,8 @@ fn a_connection_is_made_when_it_is_needed_and_kept() {
     ask(&mut net, &mut out, 1, peer);
     assert_eq!(said(&mut out), ["send 101", "send 101", "send 101"]);
     for id in 0..3 {
-        let arrived = net.frame(at(2), &mut out, ConnId(101), answer_frame(id));
-        assert!(matches!(arrived, Arrived::Answer(_, CallOutcome::Answered { version: 0, .. })), "{id}");
+        let arrived = net.frame(at(2), &mut out, ConnId(101), &mut answer_frame(id));
+        assert!(matches!(arrived, Arrived::Answer { version: 0, .. }), "{id}");
     }
     assert_eq!(outcomes(&mut net), Vec::<String>::new());
 }
@@ -289,7 +289,7 @@ fn a_wrong_correlation_id_closes_the_connection() {
     ask(&mut net, &mut out, 0, Peer::Controller(101));
     net.connected(at(1), &mut out, ConnId(101));
     said(&mut out);
-    assert!(matches!(net.frame(at(2), &mut out, ConnId(101), answer_frame(5)), Arrived::Nothing));
+    assert!(matches!(net.frame(at(2), &mut out, ConnId(101), &mut answer_frame(5)), Arrived::Nothing));
     assert_eq!(said(&mut out)[0], "close 101: Correlation id for response (5) does not match request (0)");
     assert_eq!(outcomes(&mut net), ["connection closed by peer"]);
 }
@@ -322,7 +322,7 @@ fn a_request_that_times_out_takes_its_connection_with_it() {
     assert_eq!(said(&mut out), ["close 101: a request timed out"]);
     assert_eq!(outcomes(&mut net), ["timed out", "connection timed out"]);
     // Whatever still comes from there is nobody's.
-    assert!(matches!(net.frame(at(2_001), &mut out, ConnId(101), answer_frame(0)), Arrived::Nothing));
+    assert!(matches!(net.frame(at(2_001), &mut out, ConnId(101), &mut answer_frame(0)), Arrived::Nothing));
 }
 
 #[test]
@@ -362,7 +362,7 @@ fn an_idle_connection_is_closed_and_a_busy_one_is_not() {
     }
     // 1 waits for its answer, 2 was used later, 3 idles.
     arrives(&mut net, &mut out, "a");
-    net.frame(at(5_000), &mut out, ConnId(2), frame("b"));
+    net.frame(at(5_000), &mut out, ConnId(2), &mut frame("b"));
     net.respond_nothing(&mut out, token(2));
     net.on_timer(at(600 * SECOND), &mut out);
     assert_eq!(said(&mut out), ["close 3: idle for connections.max.idle.ms"]);

@@ -3,13 +3,14 @@
 use alloc::string::String;
 
 use rand_core::Rng as _;
+use wire::direct::{self, Skimmed};
 use wire::drive::ConnId;
 use wire::error::ErrorCode;
 use wire::frame::RequestHeader;
 use wire::messages::*;
 use wire::{ApiKey, DecodeError, Message, Reader, Rope};
 
-use super::Core;
+use super::{Core, Reach};
 use crate::api::incoming::{self, Incoming};
 use crate::api::{View, cluster, configs, metadata, quotas, topic_partitions, versions};
 use crate::controller::Controller;
@@ -72,26 +73,56 @@ fn note_client(ctx: &mut Ctx<'_>, conn: ConnId, mut reader: Reader<'_>, bytes: u
     }
 }
 
+#[cold]
+fn close_unreadable(ctx: &mut Ctx<'_>, token: RequestToken, error: &DecodeError) {
+    let RequestToken { conn, key, version, .. } = token;
+    let why = alloc::format!("Error getting request for apiKey: {key}, apiVersion: {version}: {error}");
+    ctx.net.close(ctx.out, conn, why);
+}
+
 impl Core {
     /// Handles a request. One that cannot be read closes its connection.
-    pub(super) fn request(&mut self, ctx: &mut Ctx<'_>, conn: ConnId, listener: Listener, frame: Rope) {
+    #[inline(always)]
+    pub(super) fn request(
+        &mut self,
+        ctx: &mut Ctx<'_>,
+        conn: ConnId,
+        listener: Listener,
+        frame: &Rope,
+    ) -> Reach {
         if !self.accepts(listener) {
             // The node is leaving: nobody is answered any more, and the connection goes with the process.
-            return;
+            return Reach::AnyPart;
         }
-        let incoming = match incoming::read(conn, listener, &frame) {
+        let usual = direct::skim(frame.head())
+            .filter(|_| listener != Listener::Controller && !ctx.net.measures_clients());
+        let (Some(Skimmed { key, version, correlation_id, body_at }), Some(broker)) =
+            (usual, &mut self.broker)
+        else {
+            self.any_request(ctx, conn, listener, frame);
+            return Reach::AnyPart;
+        };
+        let token = RequestToken { conn, listener, key, version, correlation_id, envelope: None };
+        let mut reader = Reader::new(frame);
+        let taken = reader.skip(body_at).and_then(|()| match key {
+            ApiKey::Fetch => broker.replicas.take_fetch(ctx, &self.image, token, &mut reader),
+            _ => broker.replicas.take_produce(ctx, &self.image, token, &mut reader),
+        });
+        if let Err(error) = taken {
+            close_unreadable(ctx, token, &error);
+        }
+        Reach::Replicas
+    }
+
+    #[inline(never)]
+    fn any_request(&mut self, ctx: &mut Ctx<'_>, conn: ConnId, listener: Listener, frame: &Rope) {
+        let incoming = match incoming::read(conn, listener, frame) {
             Ok(incoming) => incoming,
             Err(why) => return ctx.net.close(ctx.out, conn, why),
         };
-        let token = incoming.token;
-        note_client(ctx, conn, Reader::new(&frame), frame.len());
-        if let Err(e) = self.route(ctx, &incoming, &frame) {
-            let why = alloc::format!(
-                "Error getting request for apiKey: {}, apiVersion: {}: {e}",
-                token.key,
-                token.version
-            );
-            ctx.net.close(ctx.out, conn, why);
+        note_client(ctx, conn, Reader::new(frame), frame.len());
+        if let Err(error) = self.route(ctx, &incoming, frame) {
+            close_unreadable(ctx, incoming.token, &error);
         }
     }
 

@@ -17,8 +17,8 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use wire::Codecs;
 use wire::drive::{ConnId, Instant, Now};
+use wire::{Codecs, Rope};
 
 use crate::api::forward::Forwarder;
 use crate::config::{ListenerSpec, NodeConfig};
@@ -39,27 +39,6 @@ use crate::replica::ReplicaManager;
 pub use open::{FormatError, NewCluster, OpenError};
 use stop::Stopping;
 
-/// What a node's timer is for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum TimerReason {
-    /// The node has just been opened, and tells what it found.
-    Start,
-    /// A request to a peer times out, a backoff ends, or a connection idles.
-    Connections,
-    /// The quorum: elections, fetches, resignation.
-    Quorum,
-    /// The active controller: sessions, elections, the record that keeps offsets moving.
-    Controller,
-    /// Registration, heartbeats, shutdown.
-    Lifecycle,
-    /// A request to the controller is sent again: a client's, or one for producer ids.
-    Forwarding,
-    /// Replicas: purgatories, fetchers, checkpoints, retention.
-    Replicas,
-    /// Coordinators: members, groups and transactions that time out, markers that are sent again.
-    Coordinators,
-}
-
 /// Where a node stands, for people.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum NodeState {
@@ -71,6 +50,13 @@ pub enum NodeState {
     Fenced,
     /// It leaves in an orderly way.
     Stopping,
+}
+
+/// Which parts of a node an input may have changed, beside its connections.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Reach {
+    Replicas,
+    AnyPart,
 }
 
 /// The parts of a broker.
@@ -125,6 +111,8 @@ struct Core {
     /// What opening found, until the first call tells it.
     news: Vec<Event>,
     start_at: Option<Instant>,
+    /// [`Core::deadline_of_others`] after the last input that may have reached them.
+    others_due: Instant,
     halted: bool,
 }
 
@@ -137,7 +125,7 @@ pub struct Node {
     net: Net,
     core: Core,
     /// Asked for more often than it changes: the driver looks at it before and after each input.
-    deadline: Option<(Instant, TimerReason)>,
+    deadline: Option<Instant>,
 }
 
 impl Node {
@@ -150,16 +138,28 @@ impl Node {
         }
         let coordinators = core.broker.as_ref().map(|broker| broker.coordinators).unwrap_or_default();
         let mut ctx = Ctx { now, disk, codecs: &**codecs, out, net, rng, config, coordinators };
-        core.tell_news(&mut ctx);
-        core.take(&mut ctx, input);
-        core.settle(&mut ctx);
-        core.check_after(&ctx);
+        if core.start_at.is_some() {
+            core.tell_news(&mut ctx);
+        }
+        let reach = match input {
+            Input::Frame { conn, frame } => core.take_frame(&mut ctx, conn, frame),
+            other => core.take(&mut ctx, other),
+        };
+        let is_settled = core.is_settled(ctx.net);
+        if !is_settled {
+            core.settle(&mut ctx);
+        }
+        if !is_settled || reach == Reach::AnyPart {
+            core.check_after(&ctx);
+            core.others_due = core.deadline_of_others();
+        }
+        debug_assert_eq!(core.others_due, core.deadline_of_others());
         *deadline = core.deadline(ctx.net);
     }
 
-    /// When to call [`Node::handle`] with [`Input::Timer`], and what for.
+    /// When to call [`Node::handle`] with [`Input::Timer`].
     #[inline]
-    pub fn deadline(&self) -> Option<(Instant, TimerReason)> {
+    pub fn deadline(&self) -> Option<Instant> {
         self.deadline
     }
 
@@ -275,42 +275,35 @@ impl Node {
 }
 
 impl Core {
-    /// The soonest deadline of all parts; of equal ones, the part's that comes first.
-    fn deadline(&self, net: &Net) -> Option<(Instant, TimerReason)> {
-        if self.halted {
-            return None;
-        }
-        let mut soonest = self.start_at.map(|at| (at, TimerReason::Start));
-        let mut offer = |at: Option<Instant>, why| {
-            if let Some(at) = at
-                && soonest.is_none_or(|(soonest, _)| at < soonest)
-            {
-                soonest = Some((at, why));
-            }
-        };
-        offer(net.deadline(), TimerReason::Connections);
-        offer(self.raft.deadline(), TimerReason::Quorum);
+    /// The soonest deadline of all parts.
+    #[inline(always)]
+    fn deadline(&self, net: &Net) -> Option<Instant> {
+        let replicas = if let Some(broker) = &self.broker { broker.replicas.due() } else { Instant::NEVER };
+        self.others_due.min(replicas).min(net.due()).if_ever().filter(|_| !self.halted)
+    }
+
+    /// The same without connections and replicas.
+    #[inline(never)]
+    fn deadline_of_others(&self) -> Instant {
+        let mut soonest = Instant::NEVER.or_sooner(self.start_at).or_sooner(self.raft.deadline());
         if let Some(role) = &self.controller {
-            offer(role.controller.deadline(), TimerReason::Controller);
-            offer(role.registrar.deadline(), TimerReason::Lifecycle);
+            soonest = soonest.or_sooner(role.controller.deadline()).or_sooner(role.registrar.deadline());
         }
-        if let Some(broker) = &self.broker {
-            offer(broker.lifecycle.deadline(), TimerReason::Lifecycle);
-            offer(broker.forwarder.deadline(), TimerReason::Forwarding);
-            offer(broker.producer_ids.deadline(), TimerReason::Forwarding);
-            offer(broker.replicas.deadline(), TimerReason::Replicas);
-            offer(broker.transactions.deadline(), TimerReason::Coordinators);
-            offer(broker.groups.deadline(), TimerReason::Coordinators);
-        }
+        let Some(broker) = &self.broker else { return soonest };
         soonest
+            .or_sooner(broker.lifecycle.deadline())
+            .or_sooner(broker.forwarder.deadline())
+            .or_sooner(broker.producer_ids.deadline())
+            .or_sooner(broker.transactions.deadline())
+            .or_sooner(broker.groups.deadline())
     }
 
     /// What opening found is told with the first input.
+    #[cold]
     fn tell_news(&mut self, ctx: &mut Ctx<'_>) {
-        if self.start_at.take().is_some() {
-            for event in self.news.drain(..) {
-                ctx.event(|| event);
-            }
+        self.start_at = None;
+        for event in self.news.drain(..) {
+            ctx.event(|| event);
         }
     }
 
@@ -330,13 +323,31 @@ impl Core {
         }
     }
 
-    fn take(&mut self, ctx: &mut Ctx<'_>, input: Input) {
+    #[inline(always)]
+    fn take_frame(&mut self, ctx: &mut Ctx<'_>, conn: ConnId, mut frame: Rope) -> Reach {
+        match (ctx.net.frame(ctx.now, ctx.out, conn, &mut frame), &mut self.broker) {
+            (Arrived::Request { listener }, _) => return self.request(ctx, conn, listener, &frame),
+            (Arrived::Answer { call: Call::Fetcher(call), version }, Some(broker)) => {
+                broker.replicas.handle_fetch_outcome(
+                    ctx,
+                    &self.image,
+                    call,
+                    CallOutcome::Answered { body: frame, version },
+                );
+                return Reach::Replicas;
+            }
+            (Arrived::Answer { call, version }, _) => {
+                self.outcome(ctx, call, CallOutcome::Answered { body: frame, version })
+            }
+            (Arrived::Nothing, _) => {}
+        }
+        Reach::AnyPart
+    }
+
+    #[inline(never)]
+    fn take(&mut self, ctx: &mut Ctx<'_>, input: Input) -> Reach {
         match input {
-            Input::Frame { conn, frame } => match ctx.net.frame(ctx.now, ctx.out, conn, frame) {
-                Arrived::Request { conn, listener, frame } => self.request(ctx, conn, listener, frame),
-                Arrived::Answer(call, outcome) => self.outcome(ctx, call, outcome),
-                Arrived::Nothing => {}
-            },
+            Input::Frame { conn, frame } => return self.take_frame(ctx, conn, frame),
             Input::Sent { conn, bytes_left } => ctx.net.sent(ctx.out, conn, bytes_left),
             Input::Timer => self.on_timer(ctx),
             Input::Synced { ticket, result } => self.synced(ctx, ticket, result),
@@ -348,6 +359,7 @@ impl Core {
             Input::Oversized { conn, announced } => self.oversized(ctx, conn, announced),
             Input::Shutdown => self.begin_stop(ctx),
         }
+        Reach::AnyPart
     }
 
     fn accepted(&mut self, ctx: &mut Ctx<'_>, conn: ConnId, listener: Listener, peer: String) {
@@ -367,6 +379,7 @@ impl Core {
         ctx.net.close(ctx.out, conn, why);
     }
 
+    #[inline(never)]
     fn on_timer(&mut self, ctx: &mut Ctx<'_>) {
         let now = ctx.now.mono;
         let due = |at: Option<Instant>| at.is_some_and(|at| at <= now);
@@ -421,6 +434,7 @@ impl Core {
     }
 
     /// What became of a request of this node.
+    #[inline(never)]
     fn outcome(&mut self, ctx: &mut Ctx<'_>, call: Call, outcome: CallOutcome) {
         use crate::lifecycle::LifecycleCall;
         let offset = self.image.offset;
@@ -504,7 +518,23 @@ impl Core {
         }
     }
 
+    /// Whether [`Core::settle`] would find nothing to do, as after most frames.
+    #[inline(always)]
+    fn is_settled(&self, net: &Net) -> bool {
+        let is_quiet = |broker: &Broker| {
+            broker.open
+                && !broker.replicas.has_failed_dirs()
+                && !broker.replicas.has_group_news()
+                && broker.transactions.is_idle()
+        };
+        !self.raft.has_signals()
+            && net.is_drained()
+            && self.stopping.is_none()
+            && self.broker.as_ref().is_none_or(is_quiet)
+    }
+
     /// Drains what the quorum, the connections and the replicas have to tell, until nothing is left.
+    #[inline(never)]
     fn settle(&mut self, ctx: &mut Ctx<'_>) {
         loop {
             let signalled = self.take_signals(ctx);
@@ -514,7 +544,7 @@ impl Core {
             if let Some((call, outcome)) = ctx.net.next_outcome() {
                 self.outcome(ctx, call, outcome);
             } else if let Some((conn, listener, frame)) = ctx.net.next_request(ctx.out) {
-                self.request(ctx, conn, listener, frame);
+                self.request(ctx, conn, listener, &frame);
             } else if !signalled && !self.directories_failed(ctx) && !self.coordinators_advanced(ctx) {
                 break;
             }
@@ -555,6 +585,7 @@ impl Core {
     }
 
     /// The checks at the end of each call: of what concerns several parts, and costs nothing.
+    #[inline(never)]
     fn check_after(&self, ctx: &Ctx<'_>) {
         if self.halted {
             return;

@@ -223,6 +223,7 @@ impl Node {
             stopping: None,
             news,
             start_at: Some(now.mono),
+            others_due: now.mono,
             halted: false,
         };
         let net = Net::new(&config);

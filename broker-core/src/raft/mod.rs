@@ -365,6 +365,11 @@ impl Raft {
         core::mem::take(&mut self.signals)
     }
 
+    /// Whether [`Raft::take_signals`] has anything to give.
+    pub fn has_signals(&self) -> bool {
+        !self.signals.is_empty()
+    }
+
     /// Gives leadership of `epoch` up (the controller cannot go on); nothing if it is gone already.
     pub fn resign(&mut self, ctx: &mut Ctx<'_>, epoch: i32) {
         assert!(epoch <= self.quorum.epoch(), "resigns from epoch {epoch}, which is to come");

@@ -235,9 +235,9 @@ impl Raft {
             return;
         }
         let parked = self.parked.iter().map(|parked| parked.deadline).min();
-        let mut due = [self.log.deadline(), self.next_clean, parked].into_iter().flatten().min();
+        let mut due = Instant::soonest([self.log.deadline(), self.next_clean, parked]);
         if !self.is_blocked() {
-            due = [due, self.role_deadline(now)].into_iter().flatten().min();
+            due = Instant::soonest([due, self.role_deadline(now)]);
         }
         self.deadline = due;
     }

@@ -54,6 +54,8 @@ pub(super) struct AlterPartitions {
 
 impl ReplicaManager {
     /// A follower has caught up: proposes it for the ISR, if it may join.
+    #[cold]
+    #[inline(never)]
     pub(super) fn maybe_expand_isr(&mut self, ctx: &mut Ctx<'_>, ix: PartitionIx, id: i32) {
         let partition = self.table.get(ix);
         let Some(view) = partition.view(&self.brokers, self.settings.lag_time_max) else { return };
@@ -82,10 +84,17 @@ impl ReplicaManager {
     }
 
     /// Sends what is proposed, unless a request is under way or a failed one waits for its repetition.
+    #[inline]
     pub(super) fn send_alter_partitions(&mut self, ctx: &mut Ctx<'_>) {
         if self.alter.unsent.is_empty() || self.alter.in_flight.is_some() || self.alter.retry_at.is_some() {
             return;
         }
+        self.send_proposals(ctx);
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn send_proposals(&mut self, ctx: &mut Ctx<'_>) {
         let Some(controller) = ctx.net.active_controller() else {
             self.alter.retry_at = Some(ctx.now.mono + RETRY_BACKOFF);
             return;

@@ -102,7 +102,7 @@ impl PartitionAnswer {
     }
 }
 
-pub(super) type PartitionAnswers = SmallVec<[PartitionAnswer; 1]>;
+pub(super) type PartitionAnswers = Vec<PartitionAnswer>;
 
 /// An acks=all request that waits for the high watermark.
 #[derive(Clone, Debug)]
@@ -136,7 +136,7 @@ impl ReplicaManager {
         } else {
             self.answer(ctx, image, &terms, parts);
         }
-        for touched in touched {
+        for touched in &touched {
             if touched.high_watermark_moved {
                 self.complete_produces(ctx, image, touched.at);
             }
@@ -169,10 +169,10 @@ impl ReplicaManager {
         let terms_of_log = terms_of_log(partition.leader_epoch);
         let log = self.table.get_mut(ix).log_mut();
         match log.append_on_terms(ctx.now, ctx.disk, ctx.codecs, records, &terms_of_log) {
-            Ok(info) => {
+            Ok(mut info) => {
                 // A retry of what lies in the log already appends nothing; it waits for the commit all the same.
                 if info.bytes > 0 {
-                    self.appended(ctx, ix, &info, touched);
+                    self.appended(ctx, ix, &mut info, touched);
                 }
                 part.base_offset = info.base_offset;
                 part.log_append_time = info.log_append_time;
@@ -190,7 +190,7 @@ impl ReplicaManager {
         &mut self,
         ctx: &mut Ctx<'_>,
         ix: PartitionIx,
-        info: &AppendInfo,
+        info: &mut AppendInfo,
         touched: &mut SmallVec<[Touched; 4]>,
     ) {
         let partition = self.table.get(ix);
@@ -200,7 +200,7 @@ impl ReplicaManager {
             log_end_offset: info.last_offset + 1,
             epoch: partition.leader_epoch,
             as_leader: true,
-            batches: info.marks.clone(),
+            batches: core::mem::take(&mut info.marks),
         });
         self.notify_appended(ctx.now.mono, ix, info.bytes, info.rolled);
         self.after_log_change(ix);
@@ -209,6 +209,8 @@ impl ReplicaManager {
         touched.push(Touched { at: ix, high_watermark_moved });
     }
 
+    #[cold]
+    #[inline(never)]
     fn append_refused(
         &mut self,
         ctx: &mut Ctx<'_>,

@@ -53,10 +53,17 @@ impl ReplicaManager {
     }
 
     /// Sends what is pending, once its time has come.
+    #[inline]
     pub(super) fn send_assignments(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage) {
         if self.assignments.send_at.is_none_or(|at| at > ctx.now.mono) {
             return;
         }
+        self.send_pending_assignments(ctx, image);
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn send_pending_assignments(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage) {
         self.assignments.send_at = None;
         // A replica that left meanwhile has nothing to tell.
         let still =

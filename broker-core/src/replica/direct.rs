@@ -10,7 +10,7 @@ use wire::{DecodeError, Message, Reader, Rope};
 
 use super::ReplicaManager;
 use super::append::{Answer, Incoming, PartitionAnswer, Terms};
-use super::fetch::{FetchOp, Isolation, Read};
+use super::fetch::{FetchOp, Isolation, Read, Way};
 use super::session::{SetIx, TopicKey, TopicRef, Wanted};
 use crate::ctx::Ctx;
 use crate::metadata::MetadataImage;
@@ -44,7 +44,7 @@ impl ReplicaManager {
             set.want(TopicRef::Id(request.topic_id), wanted, || TopicKey::Id(request.topic_id));
         }
         self.take_rack(at, "", token.version);
-        self.serve_set(ctx, image, token, &request.head, at, kind);
+        self.serve_set(ctx, image, token, &request.head, (at, kind), Way::Short);
         Ok(())
     }
 
@@ -62,9 +62,10 @@ impl ReplicaManager {
             return Ok(());
         };
         let topic = TopicRef::Id(request.topic_id);
-        let incoming: SmallVec<[Incoming<'_>; 4]> = (request.parts.iter())
-            .map(|part| Incoming { topic, index: part.index, records: Some(&part.records) })
-            .collect();
+        let mut incoming: SmallVec<[Incoming<'_>; 4]> = SmallVec::new();
+        for part in &request.parts {
+            incoming.push(Incoming { topic, index: part.index, records: Some(&part.records) });
+        }
         let deadline = ctx.now.mono.plus_millis(request.timeout_ms.max(0) as u64);
         let terms = Terms { token, acks: request.acks, deadline, answer: Answer::Produce };
         self.take_incoming(ctx, image, terms, &incoming, None);
@@ -80,8 +81,14 @@ impl ReplicaManager {
         session_id: i32,
         reads: &mut [Read],
     ) -> Option<Rope> {
+        if op.token.version != fetch::VERSION {
+            return None;
+        }
+        let Some(first) = reads.first() else {
+            return Some(fetch::empty_response(op.token.correlation_id, session_id));
+        };
         let set = self.sets.get(at);
-        let topic = &set.entry(reads.first()?.entry).topic;
+        let topic = &set.entry(first.entry).topic;
         let TopicKey::Id(topic_id) = *topic else { return None };
         let is_plain = |read: &Read| {
             read.error.is_none()
@@ -89,9 +96,10 @@ impl ReplicaManager {
                 && read.diverging.is_none()
                 && read.preferred_read_replica < 0
                 && read.aborted.is_empty()
-                && set.entry(read.entry).topic == *topic
         };
-        if op.token.version != fetch::VERSION || !reads.iter().all(is_plain) {
+        let is_alike =
+            |read: &Read| matches!(set.entry(read.entry).topic, TopicKey::Id(id) if id == topic_id);
+        if !reads.iter().all(is_plain) || !reads[1..].iter().all(is_alike) {
             return None;
         }
         let lengths = reads.iter().map(|read| read.records.len());

@@ -23,7 +23,7 @@ use crate::ctx::Ctx;
 use crate::event::Event;
 use crate::log::{EpochEnd, Log, ReadError};
 use crate::metadata::MetadataImage;
-use crate::mutant::Mutant;
+use crate::mutant::{Mutant, Mutants};
 use crate::net::RequestToken;
 
 /// How far a fetcher may read.
@@ -36,6 +36,25 @@ pub(super) enum Isolation {
     HighWatermark,
     /// A consumer of committed transactions.
     LastStableOffset,
+}
+
+impl Isolation {
+    /// Up to where it lets a fetcher read.
+    #[inline]
+    pub fn end_of(self, log: &Log) -> i64 {
+        match self {
+            Isolation::LogEnd => log.log_end_offset(),
+            Isolation::HighWatermark => log.high_watermark(),
+            Isolation::LastStableOffset => log.last_stable_offset(),
+        }
+    }
+}
+
+/// How a request came. One that was a message takes no shortcut, so that tests can hold both ways together.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Way {
+    Short,
+    General,
 }
 
 /// What becomes of the set of a request once it is answered.
@@ -95,6 +114,7 @@ impl From<ErrorCode> for Refusal {
 }
 
 impl Read {
+    #[inline(always)]
     pub(super) fn refused(entry: u32, refusal: impl Into<Refusal>) -> Read {
         let Refusal { error, unknown } = refusal.into();
         Read {
@@ -120,6 +140,17 @@ impl Read {
         self.log_start_offset = log.log_start_offset();
     }
 
+    /// Up to where a fetcher may read, once it was told where the log stands.
+    fn visible_end(&self, isolation: Isolation, log_end_offset: i64, mutants: Mutants) -> i64 {
+        match isolation {
+            Isolation::LogEnd => log_end_offset,
+            _ if mutants.has(Mutant::FetchAboveHighWatermark) => log_end_offset,
+            Isolation::HighWatermark => self.high_watermark,
+            _ if mutants.has(Mutant::ReadCommittedToHighWatermark) => self.high_watermark,
+            Isolation::LastStableOffset => self.last_stable_offset,
+        }
+    }
+
     /// Gives nothing of what was read.
     fn withhold(&mut self) {
         self.withheld = core::mem::take(&mut self.records).len();
@@ -139,6 +170,7 @@ impl Read {
 
 impl ReplicaManager {
     /// Answers a Fetch of data, now or when there is enough of it.
+    #[inline(never)]
     pub fn handle_fetch(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -150,10 +182,11 @@ impl ReplicaManager {
         let Some((at, kind)) = self.begin_fetch(ctx, image, token, &head) else { return };
         self.take_wishes(image, at, request);
         self.take_rack(at, &request.rack_id, token.version);
-        self.serve_set(ctx, image, token, &head, at, kind);
+        self.serve_set(ctx, image, token, &head, (at, kind), Way::General);
     }
 
     /// Finds or makes the set of partitions that a request speaks of. `None`: the request is refused.
+    #[inline(always)]
     pub(super) fn begin_fetch(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -183,7 +216,9 @@ impl ReplicaManager {
                 return None;
             }
         };
-        if let Some(overtaken) = self.unpark(at) {
+        if self.sets.get(at).parked.is_some()
+            && let Some(overtaken) = self.unpark(at)
+        {
             // The session has gone on without the request that waits: its answer would be out of order.
             let id = self.sets.get(at).session_id;
             refuse(ctx, overtaken.token, ErrorCode::INVALID_FETCH_SESSION_EPOCH, id);
@@ -199,14 +234,15 @@ impl ReplicaManager {
     }
 
     /// Reads what the set wants by now, and answers if it is enough.
+    #[inline(always)]
     pub(super) fn serve_set(
         &mut self,
         ctx: &mut Ctx<'_>,
         image: &MetadataImage,
         token: RequestToken,
         head: &Head,
-        at: SetIx,
-        mut kind: FetchKind,
+        (at, mut kind): (SetIx, FetchKind),
+        way: Way,
     ) {
         if kind == FetchKind::Incremental && self.sets.get(at).is_empty() {
             self.sets.uncache(at);
@@ -225,10 +261,15 @@ impl ReplicaManager {
             max_bytes,
             deadline: ctx.now.mono.plus_millis(head.max_wait_ms.max(0) as u64),
         };
-        self.serve(ctx, image, at, op, head.max_wait_ms);
+        if head.max_wait_ms > 0 && way == Way::Short && self.is_caught_up(ctx, at, &op) {
+            self.wait_caught_up(ctx, image, at, op);
+        } else {
+            self.serve(ctx, image, at, op, head.max_wait_ms);
+        }
         self.finish(ctx, image);
     }
 
+    #[inline(never)]
     fn serve(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, at: SetIx, op: FetchOp, max_wait_ms: i32) {
         let reads = self.read_set(ctx, image, at, &op, false);
         let (mut bytes, mut unknown, mut hurry, mut behind) = (0, 0, false, false);
@@ -289,11 +330,12 @@ impl ReplicaManager {
     }
 
     /// Where the consumer stands, when that decides from whom it reads.
+    #[inline(always)]
     pub(super) fn take_rack(&mut self, at: SetIx, rack: &str, version: i16) {
-        let set = self.sets.get_mut(at);
-        if !self.settings.rack_aware_selector || set.follower.is_some() || version < 11 {
+        if !self.settings.rack_aware_selector || self.sets.get(at).follower.is_some() || version < 11 {
             return;
         }
+        let set = self.sets.get_mut(at);
         let rack = Some(rack).filter(|rack| !rack.is_empty());
         if set.rack.as_deref() != rack {
             set.rack = rack.map(Arc::from);
@@ -320,15 +362,12 @@ impl ReplicaManager {
         op: &FetchOp,
         from_purgatory: bool,
     ) -> Vec<Read> {
-        let mut dirty = core::mem::take(&mut self.scratch_dirty);
         let mut reads = self.scratch_reads.pop().unwrap_or_default();
-        self.sets.get_mut(at).dirty_in_order(&mut dirty);
+        self.sets.get_mut(at).dirty_in_order(&mut reads);
         let (mut limit, mut min_one) = (op.max_bytes, true);
-        for &entry in &dirty {
-            reads.push(Read::refused(entry, ErrorCode::NONE));
-            let read = reads.last_mut().expect("just pushed");
+        for read in &mut reads {
             if let Err(refusal) = self.read_entry(ctx, image, at, op, limit, min_one, from_purgatory, read) {
-                *read = Read::refused(entry, refusal);
+                *read = Read::refused(read.entry, refusal);
             }
             if !read.records.is_empty() {
                 // The first partition with data gives at least one batch, whatever the limits; the others obey them.
@@ -336,8 +375,6 @@ impl ReplicaManager {
                 limit = limit.saturating_sub(read.records.len() as i32).max(0);
             }
         }
-        dirty.clear();
-        self.scratch_dirty = dirty;
         reads
     }
 
@@ -353,10 +390,13 @@ impl ReplicaManager {
         from_purgatory: bool,
         read: &mut Read,
     ) -> Result<(), Refusal> {
-        let entry = read.entry;
-        let ix = self.locate_entry(image, at, entry)?;
         let set = self.sets.get(at);
-        let (wanted, follower) = (set.entry(entry).wanted, set.follower);
+        let (entry, follower, has_rack) = (set.entry(read.entry), set.follower, set.rack.is_some());
+        let wanted = entry.wanted;
+        let ix = match entry.at {
+            Some(ix) => ix,
+            None => self.locate_entry(image, at, read.entry)?,
+        };
         let partition = self.table.get(ix);
         let log = partition.local_log(wanted.current_leader_epoch, op.leader_only)?;
         if let Some(follower) = follower
@@ -370,14 +410,16 @@ impl ReplicaManager {
                 ErrorCode::NOT_LEADER_OR_FOLLOWER
             }));
         }
-        if let Some(replica) = self.preferred_read_replica(image, at, ix, &wanted) {
+        if has_rack && let Some(replica) = self.preferred_read_replica(image, at, ix, &wanted) {
             read.tell(log);
             read.preferred_read_replica = replica;
             return Ok(());
         }
-        let log_end_offset = log.log_end_offset();
+        let (log_end_offset, is_listed) = (log.log_end_offset(), partition.throttled.leader);
         read.tell(log);
-        if wanted.last_fetched_epoch >= 0 {
+        let continues = Some(wanted.last_fetched_epoch) == log.latest_epoch()
+            && (read.log_start_offset..=log_end_offset).contains(&wanted.fetch_offset);
+        if wanted.last_fetched_epoch >= 0 && !continues {
             read.diverging = divergence(log, &wanted)?;
             if read.diverging.is_some() {
                 // The follower does not have what it asks to continue: it must not count as progress (KAFKA-13141).
@@ -389,14 +431,27 @@ impl ReplicaManager {
                 return Ok(());
             }
         }
-        let bytes = wanted.max_bytes.min(limit).max(0) as usize;
-        self.read_records(ctx, ix, op.isolation, wanted.fetch_offset, (bytes, min_one), read)?;
+        let (from, up_to) =
+            (wanted.fetch_offset, read.visible_end(op.isolation, log_end_offset, ctx.config.mutants));
+        if from != up_to || from < read.log_start_offset {
+            let bytes = wanted.max_bytes.min(limit).max(0) as usize;
+            match log.read_into(ctx.disk, from..up_to, bytes, min_one, &mut read.records) {
+                Ok(start) => {
+                    read.behind_a_segment = from < up_to && start.segment_base < log.active_segment_base()
+                }
+                Err(error) => return Err(self.read_failed(ctx, ix, error).into()),
+            }
+            if op.isolation == Isolation::LastStableOffset && !read.records.is_empty() {
+                read.aborted = aborted_transactions(log, from, &read.records);
+            }
+        }
         if let Some(follower) = follower
             && !from_purgatory
         {
             self.follower_fetched(ctx, image, ix, follower, &wanted, log_end_offset)?;
         }
         if let Some(follower) = follower
+            && is_listed
             && !read.records.is_empty()
             && self.leader_throttles(ix, follower.id, ctx.now.mono)
         {
@@ -405,42 +460,9 @@ impl ReplicaManager {
         Ok(())
     }
 
-    /// Reads what a fetcher may see from an offset on: so many bytes, or one batch at least if `min_one` says so.
-    fn read_records(
-        &mut self,
-        ctx: &mut Ctx<'_>,
-        ix: PartitionIx,
-        isolation: Isolation,
-        from: i64,
-        (bytes, min_one): (usize, bool),
-        read: &mut Read,
-    ) -> Result<(), ErrorCode> {
-        let log = self.table.get(ix).log();
-        let up_to = match isolation {
-            Isolation::LogEnd => log.log_end_offset(),
-            _ if ctx.config.mutants.has(Mutant::FetchAboveHighWatermark) => log.log_end_offset(),
-            Isolation::HighWatermark => read.high_watermark,
-            _ if ctx.config.mutants.has(Mutant::ReadCommittedToHighWatermark) => read.high_watermark,
-            Isolation::LastStableOffset => read.last_stable_offset,
-        };
-        if from == up_to && from >= read.log_start_offset {
-            return Ok(());
-        }
-        match log.read(ctx.disk, from, up_to, bytes, min_one) {
-            Ok(data) => {
-                read.behind_a_segment = from < up_to && data.start.segment_base < log.active_segment_base();
-                read.records = data.records;
-                if isolation == Isolation::LastStableOffset && !read.records.is_empty() {
-                    read.aborted = aborted_transactions(log, from, &read.records);
-                }
-                Ok(())
-            }
-            Err(error) => Err(self.read_failed(ctx, ix, error)),
-        }
-    }
-
     /// Which replica a consumer should rather read from than from this leader (KIP-392): with the rack-aware selector,
     /// of the in-sync replicas of its rack that have the offset the one with most (`RackAwareReplicaSelector`).
+    #[inline(never)]
     fn preferred_read_replica(
         &self,
         image: &MetadataImage,
@@ -462,6 +484,8 @@ impl ReplicaManager {
         near.max_by_key(|f| (f.log_end_offset, f.last_caught_up_at, f.id)).map(|f| f.id)
     }
 
+    #[cold]
+    #[inline(never)]
     pub(super) fn read_failed(&mut self, ctx: &mut Ctx<'_>, ix: PartitionIx, error: ReadError) -> ErrorCode {
         match error {
             ReadError::OffsetOutOfRange { .. } => ErrorCode::OFFSET_OUT_OF_RANGE,
@@ -474,6 +498,7 @@ impl ReplicaManager {
         }
     }
 
+    #[inline(always)]
     pub(super) fn recycle(&mut self, mut reads: Vec<Read>) {
         reads.clear();
         self.scratch_reads.push(reads);
@@ -482,6 +507,7 @@ impl ReplicaManager {
     // --- followers
 
     /// A follower's fetch tells how far it is: it may join the ISR, and the high watermark may move.
+    #[inline(never)]
     fn follower_fetched(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -495,6 +521,21 @@ impl ReplicaManager {
         if stale && !ctx.config.mutants.has(Mutant::StaleReplicaJoins) {
             return Err(ErrorCode::NOT_LEADER_OR_FOLLOWER);
         }
+        self.follower_advanced(ctx, image, ix, follower, wanted, leader_log_end_offset);
+        Ok(())
+    }
+
+    /// The same for a follower whose broker epoch is known to be right.
+    #[inline(always)]
+    pub(super) fn follower_advanced(
+        &mut self,
+        ctx: &mut Ctx<'_>,
+        image: &MetadataImage,
+        ix: PartitionIx,
+        follower: FollowerId,
+        wanted: &Wanted,
+        leader_log_end_offset: i64,
+    ) {
         let partition = self.table.get_mut(ix);
         let leading = partition.leading.as_mut().expect("checked before the read");
         let state = leading.follower_mut(follower.id).expect("checked before the read");
@@ -516,10 +557,11 @@ impl ReplicaManager {
         if log_start_moved {
             self.check_low_watermark(ctx, ix);
         }
-        Ok(())
     }
 
     /// An event for what a peer was refused.
+    #[cold]
+    #[inline(never)]
     pub(super) fn fetch_failed(&self, ctx: &mut Ctx<'_>, ix: PartitionIx, error: ErrorCode) {
         let partition = self.table.get(ix);
         ctx.out.event(|| Event::FetchFailed { partition: partition.name(), error: error.name().into() });
@@ -557,6 +599,7 @@ fn isolation_of(head: &Head, follower: Option<FollowerId>) -> Isolation {
 }
 
 /// Where the peer's log parts from this one, if it does (KIP-595).
+#[inline(never)]
 fn divergence(log: &Log, wanted: &Wanted) -> Result<Option<EpochEnd>, ErrorCode> {
     let end = log.end_offset_for_epoch(wanted.last_fetched_epoch);
     if end.epoch < 0 || end.offset < 0 || wanted.fetch_offset < log.log_start_offset() {
@@ -569,6 +612,7 @@ fn divergence(log: &Log, wanted: &Wanted) -> Result<Option<EpochEnd>, ErrorCode>
 }
 
 /// The aborted transactions of which a record may be among those that were read.
+#[inline(never)]
 fn aborted_transactions(log: &Log, from: i64, records: &Rope) -> Vec<AbortedTransaction> {
     if !log.has_aborted_transactions(from) {
         return Vec::new();

@@ -1,7 +1,8 @@
 //! The form of a follower's Fetch requests and of their answers: directly where it is the usual one ([`wire::direct`]), by
 //! way of a message where it is not.
 
-use smallvec::SmallVec;
+use alloc::vec::Vec;
+
 use wire::direct::fetch::{self, Ask, Head};
 use wire::frame::encode_request;
 use wire::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic, ReplicaState};
@@ -32,6 +33,7 @@ pub(super) fn encode(
     })
 }
 
+#[inline(never)]
 fn message(head: &Head, asks: &[(Uuid, Ask)], forgotten: &[TopicIdPartition]) -> FetchRequest<'static> {
     let partition = |(_, ask): &(Uuid, Ask)| FetchPartition {
         partition: ask.partition,
@@ -69,11 +71,11 @@ fn message(head: &Head, asks: &[(Uuid, Ask)], forgotten: &[TopicIdPartition]) ->
     }
 }
 
-/// What an answer says.
+/// What an answer of any form says.
 pub(super) struct Answer {
     pub error: ErrorCode,
     pub session_id: i32,
-    pub partitions: SmallVec<[Arrived; 1]>,
+    pub partitions: Vec<Arrived>,
 }
 
 /// What it says of a partition.
@@ -88,26 +90,23 @@ pub(super) struct Arrived {
 }
 
 /// Reads an answer without its header.
+#[inline(never)]
 pub(super) fn decode(body: &Rope, version: i16) -> Result<Answer, DecodeError> {
-    match fetch::Response::read(&mut Reader::new(body)).filter(|_| version == fetch::VERSION) {
-        Some(response) => Ok(usual(response)),
-        None => FetchResponse::decode(&mut Reader::new(body), version).map(general),
-    }
+    FetchResponse::decode(&mut Reader::new(body), version).map(general)
 }
 
-fn usual(response: fetch::Response) -> Answer {
-    let arrived = |partition: fetch::Partition| Arrived {
-        id: TopicIdPartition { topic_id: response.topic_id, partition: partition.index },
-        error: ErrorCode::NONE,
-        diverging: None,
-        high_watermark: partition.high_watermark,
-        log_start_offset: partition.log_start_offset,
-        records: partition.records,
-    };
-    Answer {
-        error: ErrorCode::NONE,
-        session_id: response.session_id,
-        partitions: response.partitions.into_iter().map(arrived).collect(),
+impl Arrived {
+    /// Takes what an answer of the usual form says of a partition.
+    #[inline]
+    pub fn usual(topic_id: Uuid, partition: &mut fetch::Partition) -> Arrived {
+        Arrived {
+            id: TopicIdPartition { topic_id, partition: partition.index },
+            error: ErrorCode::NONE,
+            diverging: None,
+            high_watermark: partition.high_watermark,
+            log_start_offset: partition.log_start_offset,
+            records: core::mem::take(&mut partition.records),
+        }
     }
 }
 

@@ -18,6 +18,9 @@ use crate::log::TargetCompression;
 use crate::metadata::MetadataImage;
 use crate::net::RequestToken;
 
+/// From this version on, an answer can say everything.
+const FIRST_WITH_ZSTD: i16 = 10;
+
 impl ReplicaManager {
     pub(super) fn answer_fetch(
         &mut self,
@@ -27,10 +30,12 @@ impl ReplicaManager {
         op: FetchOp,
         mut reads: Vec<Read>,
     ) {
-        for read in &mut reads {
-            self.adapt_to_version(at, read, op.token.version);
+        if op.token.version < FIRST_WITH_ZSTD {
+            reads.iter_mut().for_each(|read| self.adapt_to_version(at, read, op.token.version));
         }
-        if let Some(ms) = self.throttle_client(ctx, image, at, op, &reads) {
+        if ctx.net.measures_clients()
+            && let Some(ms) = self.throttle_client(ctx, image, at, op, &reads)
+        {
             self.answer_throttled(ctx, at, op, ms);
             return self.recycle(reads);
         }
@@ -39,13 +44,14 @@ impl ReplicaManager {
             FetchKind::Full => self.try_session(ctx, image, at),
             FetchKind::Incremental => {
                 let set = self.sets.get(at);
-                reads.retain(|read| read.must_respond(set.entry(read.entry)));
+                if reads.iter().any(|read| read.records.is_empty()) {
+                    reads.retain(|read| read.must_respond(set.entry(read.entry)));
+                }
                 set.session_id
             }
         };
-        for read in &reads {
-            let gave = !read.records.is_empty() || read.error.is_error() || read.diverging.is_some();
-            self.sets.get_mut(at).entry_mut(read.entry).gave = gave;
+        if self.sets.get(at).session_id != INVALID_SESSION_ID {
+            self.told(at, op.kind, &reads);
         }
         let throttled_bytes = self.send_response(ctx, image, at, op, session_id, &mut reads);
         if let Some(bytes) = throttled_bytes {
@@ -53,13 +59,13 @@ impl ReplicaManager {
         }
         if self.sets.get(at).session_id == INVALID_SESSION_ID {
             self.drop_set(at);
-        } else {
-            self.told(at, op.kind, &reads);
         }
         self.recycle(reads);
     }
 
     /// Makes a session of a full request, if the cache has room; its id.
+    #[cold]
+    #[inline(never)]
     fn try_session(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, at: SetIx) -> i32 {
         if self.sets.get(at).is_empty() {
             return INVALID_SESSION_ID;
@@ -74,12 +80,12 @@ impl ReplicaManager {
         self.sets.get(at).session_id
     }
 
-    /// The peer knows now what the response said; entries with nothing more to tell become clean.
+    /// The peer is about to know what was read; entries with nothing more to tell become clean.
     fn told(&mut self, at: SetIx, kind: FetchKind, reads: &[Read]) {
         let set = self.sets.get_mut(at);
-        set.reset_available();
         for read in reads {
             let entry = set.entry_mut(read.entry);
+            entry.gave = !read.records.is_empty() || read.error.is_error() || read.diverging.is_some();
             // After an error the partition is told again as soon as the error is gone.
             entry.told_high_watermark = if read.error.is_error() { -1 } else { read.high_watermark };
             entry.told_log_start = read.log_start_offset;
@@ -92,8 +98,10 @@ impl ReplicaManager {
             }
         }
         let (table, follower, isolation) = (&self.table, set.follower, set.isolation);
-        set.clean(|_, entry| {
-            let gave = core::mem::take(&mut entry.gave);
+        set.clean(|entry| {
+            if core::mem::take(&mut entry.gave) {
+                return true;
+            }
             let Some(ix) = entry.at else { return true };
             let partition = table.get(ix);
             let Some(log) = &partition.log else { return true };
@@ -101,14 +109,9 @@ impl ReplicaManager {
                 let leading = partition.leading.as_ref();
                 leading.is_some_and(|l| l.isr.committed.contains(&f.id) && l.follower(f.id).is_some())
             });
-            let up_to = match isolation {
-                Isolation::LogEnd => log.log_end_offset(),
-                Isolation::HighWatermark => log.high_watermark(),
-                Isolation::LastStableOffset => log.last_stable_offset(),
-            };
+            let up_to = isolation.end_of(log);
             let epoch_holds = partition.check_epoch(entry.wanted.current_leader_epoch).is_ok();
-            let quiet = !gave
-                && settled_follower
+            let quiet = settled_follower
                 && epoch_holds
                 && entry.wanted.fetch_offset >= up_to
                 && entry.told_high_watermark == log.high_watermark()
@@ -118,8 +121,10 @@ impl ReplicaManager {
     }
 
     /// What old versions cannot express.
+    #[cold]
+    #[inline(never)]
     fn adapt_to_version(&self, at: SetIx, read: &mut Read, version: i16) {
-        if version < 10
+        if version < FIRST_WITH_ZSTD
             && let Some(ix) = self.sets.get(at).entry(read.entry).at.or_else(|| {
                 let e = self.sets.get(at).entry(read.entry);
                 self.table.find(e.topic.as_ref(), e.wanted.partition)
@@ -149,6 +154,20 @@ impl ReplicaManager {
             ctx.net.respond_encoded(ctx.out, op.token, frame);
             return None;
         }
+        self.send_message(ctx, image, (at, session_id), op, reads, counts)
+    }
+
+    /// The same for a response of any form.
+    #[inline(never)]
+    fn send_message(
+        &self,
+        ctx: &mut Ctx<'_>,
+        image: &MetadataImage,
+        (at, session_id): (SetIx, i32),
+        op: FetchOp,
+        reads: &mut [Read],
+        counts: bool,
+    ) -> Option<usize> {
         let mut throttled = counts.then(Vec::new);
         let mut hints: Vec<LeaderHint<'_>> = Vec::new();
         let responses = self.topic_responses(image, at, op, reads, &mut hints, throttled.as_mut());
@@ -206,6 +225,8 @@ impl ReplicaManager {
     }
 }
 
+#[cold]
+#[inline(never)]
 pub(super) fn refuse(ctx: &mut Ctx<'_>, token: RequestToken, error: ErrorCode, session_id: i32) {
     let response = FetchResponse { error_code: error.0, session_id, ..FetchResponse::default() };
     ctx.net.respond(ctx.out, token, &response);

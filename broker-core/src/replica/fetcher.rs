@@ -10,9 +10,9 @@
 //! are named in its answer.
 
 use alloc::vec::Vec;
-use wire::direct::fetch::Head;
+use wire::direct::fetch::{self, Head};
 use wire::drive::Instant;
-use wire::{ApiKey, ErrorCode, Rope};
+use wire::{ApiKey, ErrorCode, Reader, Rope};
 
 use super::ReplicaManager;
 use super::fetch_form::{self, Arrived};
@@ -48,6 +48,14 @@ pub(super) enum Asked {
     },
 }
 
+/// Where a replica stood when it asked.
+#[derive(Clone, Copy, Debug)]
+struct Position {
+    ix: PartitionIx,
+    epoch: i32,
+    offset: i64,
+}
+
 /// What a fetch met.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Trouble {
@@ -61,6 +69,8 @@ pub(super) enum Trouble {
 
 impl ReplicaManager {
     /// Stops following a partition's leader.
+    #[cold]
+    #[inline(never)]
     pub(super) fn stop_fetching(&mut self, ix: PartitionIx) {
         let Some(leader) = self.fetchers.leader_of.remove(&ix) else { return };
         let partition = self.table.get(ix);
@@ -141,19 +151,16 @@ impl ReplicaManager {
     }
 
     /// Lets every fetcher that may have something to ask for ask for it; those without partitions end.
+    #[inline]
     pub(super) fn send_fetches(&mut self, ctx: &mut Ctx<'_>) {
         while let Some(leader) = self.fetchers.to_send.pop() {
-            let Some(fetcher) = self.fetchers.by_leader.get(&leader) else { continue };
-            if fetcher.len == 0 {
-                self.fetchers.by_leader.remove(&leader);
-                ctx.net.disconnect(ctx.now, ctx.out, Peer::Broker(leader), ConnClass::Fetcher);
-            } else {
-                self.send_fetch(ctx, leader);
-            }
+            self.send_fetch(ctx, leader);
         }
     }
 
     /// Takes the throttled partitions that are not in sync out of the requests, or back, as the quota is.
+    #[cold]
+    #[inline(never)]
     fn throttle(&mut self, now: Instant, leader: i32) {
         let fetcher = self.fetchers.by_leader.get_mut(&leader).expect("the caller found it");
         let exceeded = self.quotas.follower.exceeded(now);
@@ -172,15 +179,20 @@ impl ReplicaManager {
         }
     }
 
+    #[inline(never)]
     fn send_fetch(&mut self, ctx: &mut Ctx<'_>, leader: i32) {
-        let fetcher = self.fetchers.by_leader.get_mut(&leader).expect("the caller found it");
+        let Some(mut fetcher) = self.fetchers.by_leader.get_mut(&leader) else { return };
+        if fetcher.len == 0 {
+            self.fetchers.by_leader.remove(&leader);
+            return ctx.net.disconnect(ctx.now, ctx.out, Peer::Broker(leader), ConnClass::Fetcher);
+        }
         if fetcher.in_flight || fetcher.busy > 0 {
             return;
         }
         if !fetcher.listed.is_empty() {
             self.throttle(ctx.now.mono, leader);
+            fetcher = self.fetchers.by_leader.get_mut(&leader).expect("it is there");
         }
-        let fetcher = self.fetchers.by_leader.get_mut(&leader).expect("it is there");
         let head = Head {
             replica_id: self.node_id,
             replica_epoch: self.broker_epoch,
@@ -236,15 +248,39 @@ impl ReplicaManager {
         call: &FetchCall,
         outcome: CallOutcome,
     ) {
-        let retry_at = ctx.now.mono + self.settings.fetch_backoff;
         let fetcher = self.fetchers.of_call(call).expect("the caller found it");
         assert!(core::mem::replace(&mut fetcher.in_flight, false), "one fetch of a fetcher at a time");
-        let CallOutcome::Answered { body, version } = outcome else {
-            fetcher.begin_anew(true);
-            fetcher.delay_all(retry_at);
-            return;
+        let mut usual = fetch::Response::default();
+        let usual = match &outcome {
+            CallOutcome::Answered { body, version: fetch::VERSION } => usual.read(&mut Reader::new(body)),
+            _ => None,
         };
-        let Ok(answer) = fetch_form::decode(&body, version) else {
+        let Some(&mut fetch::Response { session_id, topic_id, ref mut partitions }) = usual else {
+            return self.any_outcome_arrived(ctx, image, call, &outcome);
+        };
+        let named = partitions.iter().map(|named| TopicIdPartition { topic_id, partition: named.index });
+        if fetcher.session_answered(ErrorCode::NONE, session_id, named) {
+            for partition in partitions {
+                self.partition_arrived(ctx, image, call, &Arrived::usual(topic_id, partition));
+            }
+        }
+    }
+
+    #[inline(never)]
+    fn any_outcome_arrived(
+        &mut self,
+        ctx: &mut Ctx<'_>,
+        image: &MetadataImage,
+        call: &FetchCall,
+        outcome: &CallOutcome,
+    ) {
+        let retry_at = ctx.now.mono + self.settings.fetch_backoff;
+        let fetcher = self.fetchers.of_call(call).expect("the caller found it");
+        let answer = match outcome {
+            CallOutcome::Answered { body, version } => fetch_form::decode(body, *version).ok(),
+            CallOutcome::TimedOut | CallOutcome::Disconnected(_) => None,
+        };
+        let Some(answer) = answer else {
             fetcher.begin_anew(true);
             fetcher.delay_all(retry_at);
             return;
@@ -279,9 +315,10 @@ impl ReplicaManager {
             return;
         }
         let (ix, epoch) = (followed.at, followed.leader_epoch);
+        let position = Position { ix, epoch, offset: followed.fetch_offset };
         let result = match (arrived.error, arrived.diverging) {
             (ErrorCode::NONE, Some(end)) => self.truncate_to_leader(ctx, ix, end),
-            (ErrorCode::NONE, None) => self.append_fetched(ctx, image, call, slot, arrived),
+            (ErrorCode::NONE, None) => self.append_fetched(ctx, image, (call, slot), position, arrived),
             (error, _) => {
                 self.fetch_failed(ctx, ix, error);
                 Err(match error {
@@ -294,9 +331,17 @@ impl ReplicaManager {
         };
         // What waited for these records was answered meanwhile, and may have found that a log directory cannot be read.
         let Some(fetcher) = self.fetchers.of_call(call) else { return };
-        let Some(slot) = fetcher.find(id) else { return };
+        let Some(followed) = fetcher.followed.get_mut(slot).filter(|followed| followed.id == id) else {
+            return;
+        };
         match result {
-            Ok(()) => self.position_moved(call, slot),
+            Ok(()) => {
+                let partition = self.table.get(ix);
+                if arrived.diverging.is_none() && (followed.lag.is_none() || !arrived.records.is_empty()) {
+                    followed.lag = Some((arrived.high_watermark - partition.log().log_end_offset()).max(0));
+                }
+                fetcher.follow_end(slot, partition);
+            }
             Err(Trouble::OutOfRange) => {
                 fetcher.get(slot).state = State::Resetting;
                 fetcher.busy += 1;
@@ -311,36 +356,21 @@ impl ReplicaManager {
     /// Takes the log's new end as the position.
     pub(super) fn position_moved(&mut self, call: &FetchCall, slot: u32) {
         let Some(fetcher) = self.fetchers.of_call(call) else { return };
-        let followed = fetcher.get(slot);
-        let partition = self.table.get(followed.at);
-        if partition.flush_barrier.is_some() && !core::mem::replace(&mut followed.flushing, true) {
-            // The leader counts what is fetched next as proof of what came before it.
-            fetcher.busy += 1;
-        }
-        let followed = fetcher.get(slot);
-        let log = partition.log();
-        let position = (log.log_end_offset(), last_fetched_epoch(log));
-        if position != (followed.fetch_offset, followed.last_fetched_epoch) {
-            (followed.fetch_offset, followed.last_fetched_epoch) = position;
-            fetcher.mark(slot);
-        }
+        let partition = self.table.get(fetcher.get(slot).at);
+        fetcher.follow_end(slot, partition);
     }
 
     /// Appends what the leader sent, then takes over its high watermark and log start offset.
+    #[inline(always)]
     fn append_fetched(
         &mut self,
         ctx: &mut Ctx<'_>,
         image: &MetadataImage,
-        call: &FetchCall,
-        slot: u32,
+        (call, slot): (&FetchCall, u32),
+        Position { ix, epoch, offset }: Position,
         data: &Arrived,
     ) -> Result<(), Trouble> {
-        let fetcher = self.fetchers.of_call(call).expect("the caller found it");
-        let followed = fetcher.get(slot);
-        let (ix, epoch) = (followed.at, followed.leader_epoch);
-        let log = self.table.get(ix).log();
-        assert_eq!(followed.fetch_offset, log.log_end_offset(), "the position is the log's end");
-        let first_answer = followed.lag.is_none();
+        assert_eq!(offset, self.table.get(ix).log().log_end_offset(), "the position is the log's end");
         let records = Some(&data.records).filter(|r| !r.is_empty());
         if let Some(records) = records {
             let info = self.append_as_follower(ctx, ix, records, epoch)?;
@@ -354,16 +384,11 @@ impl ReplicaManager {
                 log_end_offset: info.last_offset + 1,
                 epoch: partition.log().latest_epoch().unwrap_or(-1),
                 as_leader: false,
-                batches: info.marks.clone(),
+                batches: info.marks,
             });
             self.after_log_change(ix);
         }
         let log = self.table.get_mut(ix).log_mut();
-        if (first_answer || records.is_some())
-            && let Some(fetcher) = self.fetchers.of_call(call)
-        {
-            fetcher.get(slot).lag = Some((data.high_watermark - log.log_end_offset()).max(0));
-        }
         let from = log.high_watermark();
         if log.update_high_watermark(data.high_watermark) {
             let partition = self.table.get(ix);
@@ -374,7 +399,9 @@ impl ReplicaManager {
                 to,
                 as_leader: false,
             });
-            self.notify_high_watermark(ctx, ix);
+            if !partition.watchers.is_empty() {
+                self.notify_high_watermark(ctx, ix);
+            }
         }
         let log = self.table.get(ix).log();
         if data.log_start_offset > log.log_start_offset() && data.log_start_offset <= log.high_watermark() {
@@ -389,6 +416,7 @@ impl ReplicaManager {
         Ok(())
     }
 
+    #[inline(always)]
     fn append_as_follower(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -397,7 +425,24 @@ impl ReplicaManager {
         epoch: i32,
     ) -> Result<AppendInfo, Trouble> {
         let log = self.table.get_mut(ix).log_mut();
-        let mut result = log.append_as_follower(ctx.now, ctx.disk, ctx.codecs, records, epoch);
+        match log.append_as_follower(ctx.now, ctx.disk, ctx.codecs, records, epoch) {
+            Ok(info) => Ok(info),
+            Err(error) => self.follower_refused(ctx, ix, records, epoch, error),
+        }
+    }
+
+    /// The log did not take what the leader sent.
+    #[cold]
+    #[inline(never)]
+    fn follower_refused(
+        &mut self,
+        ctx: &mut Ctx<'_>,
+        ix: PartitionIx,
+        records: &Rope,
+        epoch: i32,
+        error: AppendError,
+    ) -> Result<AppendInfo, Trouble> {
+        let (log, mut result) = (self.table.get_mut(ix).log_mut(), Err(error));
         if let Err(AppendError::UnexpectedOffset { first_offset, .. }) = result
             && log.log_end_offset() == log.log_start_offset()
             && first_offset < log.log_end_offset()

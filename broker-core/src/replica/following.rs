@@ -5,11 +5,12 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use wire::direct::fetch::Ask;
 use wire::drive::Instant;
+use wire::sorted::SortedMap;
 use wire::{ErrorCode, Uuid};
 
 use super::fetcher::FetchCall;
-use super::hash::LookupMap;
-use super::partition::PartitionIx;
+use super::hash::{LookupMap, LookupSet};
+use super::partition::{Partition, PartitionIx};
 use super::session::{FINAL_EPOCH, INVALID_SESSION_ID, next_epoch};
 use super::slab::Slab;
 use super::table::Table;
@@ -69,7 +70,7 @@ pub(super) struct Fetcher {
     /// What the request that is being made asks, and what its topic is.
     pub asks: Vec<(Uuid, Ask)>,
     /// What the leader's session holds.
-    pub in_session: BTreeSet<TopicIdPartition>,
+    pub in_session: LookupSet<TopicIdPartition>,
     /// In the session, and perhaps no longer to be there.
     pub leaving: Vec<TopicIdPartition>,
     pub delayed: BTreeSet<(Instant, u32)>,
@@ -93,7 +94,7 @@ impl Fetcher {
             len: 0,
             changed: Vec::new(),
             asks: Vec::new(),
-            in_session: BTreeSet::new(),
+            in_session: LookupSet::default(),
             leaving: Vec::new(),
             delayed: BTreeSet::new(),
             listed: BTreeSet::new(),
@@ -103,14 +104,17 @@ impl Fetcher {
         }
     }
 
+    #[inline]
     pub fn get(&mut self, slot: u32) -> &mut Followed {
         self.followed.get_mut(slot).expect("a followed partition")
     }
 
+    #[inline]
     pub fn find(&mut self, id: TopicIdPartition) -> Option<u32> {
         self.index.get(&id).copied()
     }
 
+    #[inline(always)]
     pub fn mark(&mut self, slot: u32) {
         if !core::mem::replace(&mut self.get(slot).changed, true) {
             self.changed.push(slot);
@@ -183,6 +187,22 @@ impl Fetcher {
         self.mark(slot);
     }
 
+    /// Takes the end of a partition's log as its position.
+    #[inline(always)]
+    pub fn follow_end(&mut self, slot: u32, partition: &Partition) {
+        let followed = self.followed.get_mut(slot).expect("a followed partition");
+        if partition.flush_barrier.is_some() && !core::mem::replace(&mut followed.flushing, true) {
+            // The leader counts what is fetched next as proof of what came before it.
+            self.busy += 1;
+        }
+        let log = partition.log();
+        let position = (log.log_end_offset(), last_fetched_epoch(log));
+        if position != (followed.fetch_offset, followed.last_fetched_epoch) {
+            (followed.fetch_offset, followed.last_fetched_epoch) = position;
+            self.mark(slot);
+        }
+    }
+
     /// Forgets the session; the next request names everything. If the leader may still have the session, its id goes
     /// along, which closes it.
     pub fn begin_anew(&mut self, leader_may_have_it: bool) {
@@ -250,6 +270,11 @@ impl Fetcher {
             self.asks.push((followed.id.topic_id, ask));
         }
         self.changed.clear();
+        if self.leaving.is_empty() { Vec::new() } else { self.forget_leaving(full) }
+    }
+
+    #[cold]
+    fn forget_leaving(&mut self, full: bool) -> Vec<TopicIdPartition> {
         let mut forgotten = Vec::new();
         for id in core::mem::take(&mut self.leaving) {
             let slot = self.index.get(&id).copied();
@@ -265,7 +290,7 @@ impl Fetcher {
 /// All fetchers, by leader.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Fetchers {
-    pub by_leader: BTreeMap<i32, Fetcher>,
+    pub by_leader: SortedMap<i32, Fetcher>,
     /// Which fetcher a partition is in.
     pub leader_of: BTreeMap<PartitionIx, i32>,
     pub made: u64,
@@ -275,17 +300,26 @@ pub(super) struct Fetchers {
 
 impl Fetchers {
     /// When a delayed or throttled partition may try again.
+    #[inline]
     pub fn deadline(&self) -> Option<Instant> {
-        let resting = self.by_leader.values().filter(|f| f.look_again.is_some() || !f.delayed.is_empty());
-        resting.flat_map(|f| f.delayed.first().map(|(at, _)| *at).into_iter().chain(f.look_again)).min()
+        let rests = |f: &Fetcher| f.look_again.is_some() || !f.delayed.is_empty();
+        if self.by_leader.values().any(rests) { self.end_of_rest() } else { None }
     }
 
+    #[cold]
+    fn end_of_rest(&self) -> Option<Instant> {
+        let all = self.by_leader.values();
+        all.flat_map(|f| f.delayed.first().map(|(at, _)| *at).into_iter().chain(f.look_again)).min()
+    }
+
+    #[inline]
     pub fn wants_to_send(&mut self, leader: i32) {
         if !self.to_send.contains(&leader) {
             self.to_send.push(leader);
         }
     }
 
+    #[inline(always)]
     pub fn of_call(&mut self, call: &FetchCall) -> Option<&mut Fetcher> {
         self.by_leader.get_mut(&call.leader).filter(|f| f.number == call.fetcher)
     }

@@ -5,6 +5,9 @@ use core::hash::{BuildHasherDefault, Hash, Hasher};
 /// A map that is looked up and never iterated.
 pub(super) type LookupMap<K, V> = hashbrown::HashMap<K, V, BuildHasherDefault<FixedHasher>>;
 
+/// The same for a set.
+pub(super) type LookupSet<K> = hashbrown::HashSet<K, BuildHasherDefault<FixedHasher>>;
+
 /// A multiplicative hasher over 8-byte words, the same in every process.
 ///
 /// Keys are ids that this node or its controller made, and names of topics that exist; a peer that guesses collisions
@@ -22,6 +25,7 @@ impl FixedHasher {
 }
 
 impl Hasher for FixedHasher {
+    #[inline]
     fn write(&mut self, bytes: &[u8]) {
         let mut words = bytes.chunks_exact(8);
         for word in &mut words {

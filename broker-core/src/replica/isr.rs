@@ -181,6 +181,7 @@ impl Brokers {
     }
 
     /// Whether the follower may join the ISR: alive, not about to go, and the very incarnation that fetched.
+    #[inline(never)]
     pub fn isr_eligible(&self, follower: &Follower) -> bool {
         let Some(broker) = self.find(follower.id) else { return false };
         !broker.fenced
@@ -229,6 +230,7 @@ impl LeaderView<'_> {
     /// The smallest log end offset among the leader, the maximal ISR, and the followers that are caught up and could
     /// join: without the last, a lone leader's high watermark would run away from a follower that is about to return.
     /// Below `min.insync.replicas` nothing is committed.
+    #[inline(always)]
     pub fn high_watermark(&self, now: Instant) -> Option<i64> {
         if self.is_under_min_isr() {
             return None;
@@ -261,6 +263,8 @@ impl LeaderView<'_> {
     }
 
     /// What more than half of all replicas have, in sync or not.
+    #[cold]
+    #[inline(never)]
     fn of_majority(&self) -> i64 {
         let ends = self.followers.iter().map(|f| f.log_end_offset.max(0));
         let mut ends: SmallVec<[i64; 6]> = ends.chain([self.log_end_offset]).collect();

@@ -16,7 +16,8 @@
 //! - leading: `append` appends and waits for commits, `watch` tells fetches what is new, `alter` changes the ISR by the
 //!   rules in [`isr`], `session` keeps fetch sessions;
 //! - following: `fetcher` fetches, `following` knows how far it is, `truncation` cuts what the leader does not have;
-//! - what nearly all Fetch and Produce requests and answers look like, without a message in between, in `direct`;
+//! - what nearly all Fetch and Produce requests and answers look like, without a message in between, in `direct`,
+//!   and fetches that find nothing new in `caught_up`;
 //! - the metadata in `changes`, topics' settings in `settings`, files in `storage`, compaction in `cleaning`, throttles
 //!   (KIP-73) in `throttle`, and in which directory a replica lies in `assignments`.
 //!
@@ -25,6 +26,7 @@
 mod alter;
 mod append;
 mod assignments;
+mod caught_up;
 mod changes;
 mod cleaning;
 mod delete_records;
@@ -61,6 +63,7 @@ use alloc::collections::{BTreeSet, VecDeque};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use wire::drive::{Instant, Nanos, Now};
+use wire::sorted::DueSet;
 use wire::{Codecs, ErrorCode, Uuid};
 
 pub use alter::AlterPartitionCall;
@@ -204,8 +207,10 @@ pub struct ReplicaManager {
     fetchers: Fetchers,
     alter: AlterPartitions,
     assignments: Assignments,
-    log_timers: BTreeSet<(Instant, PartitionIx)>,
+    log_timers: DueSet<(Instant, PartitionIx)>,
     schedule: Schedule,
+    /// The soonest of its dates.
+    regular_at: Instant,
     cleaner: LogCleaner,
     /// Replicas that went offline; what waits for them is answered at the end of the call.
     offline: Vec<PartitionIx>,
@@ -220,7 +225,6 @@ pub struct ReplicaManager {
     state_signals: Vec<StateSignal>,
     /// Coordinators' partitions that this broker leads in an epoch that is not yet durable.
     state_waiting: Vec<PartitionIx>,
-    scratch_dirty: Vec<u32>,
     /// One list for each request that is being answered: one may bring about the answer to another.
     scratch_reads: Vec<Vec<Read>>,
     /// Markers that were appended to partitions of groups' offsets, until the group coordinator takes them.
@@ -241,6 +245,7 @@ impl ReplicaManager {
         codecs: &dyn Codecs,
         out: &mut Outputs,
     ) -> ReplicaManager {
+        let schedule = Schedule::new(now.mono, &config.replica);
         let mut manager = ReplicaManager {
             node_id: config.node_id,
             broker_epoch: -1,
@@ -255,8 +260,9 @@ impl ReplicaManager {
             fetchers: Fetchers::default(),
             alter: AlterPartitions::default(),
             assignments: Assignments::default(),
-            log_timers: BTreeSet::new(),
-            schedule: Schedule::new(now.mono, &config.replica),
+            log_timers: DueSet::default(),
+            schedule,
+            regular_at: schedule.next(),
             cleaner: LogCleaner::new(now.mono, config),
             offline: Vec::new(),
             put_off: BTreeSet::new(),
@@ -266,7 +272,7 @@ impl ReplicaManager {
             stopping: false,
             state_signals: Vec::new(),
             state_waiting: Vec::new(),
-            scratch_dirty: Vec::new(),
+
             scratch_reads: Vec::new(),
             offsets_markers: Vec::new(),
             offsets_verified: Vec::new(),
@@ -283,20 +289,25 @@ impl ReplicaManager {
 
     /// When [`ReplicaManager::on_timer`] has something to do.
     pub fn deadline(&self) -> Option<Instant> {
+        self.due().if_ever()
+    }
+
+    /// The same, or [`Instant::NEVER`].
+    #[inline(always)]
+    pub fn due(&self) -> Instant {
         if self.stopping || self.storage.step_at.is_some() {
-            return self.storage.step_at;
+            return self.storage.step_at.unwrap_or(Instant::NEVER);
         }
-        Instant::soonest([
-            Some(self.schedule.next()),
-            self.purgatory.timeouts.first().map(|(at, _)| *at),
-            self.log_timers.first().map(|(at, _)| *at),
-            self.fetchers.deadline(),
-            self.alter.retry_at,
-            self.assignments.send_at,
-            self.storage.deadline(),
-            self.cleaner.next,
-            self.put_off_to,
-        ])
+        let waiting = self.purgatory.timeouts.first().map(|(at, _)| *at);
+        let usual = self
+            .regular_at
+            .or_sooner(waiting)
+            .or_sooner(self.cleaner.next)
+            .or_sooner(self.fetchers.deadline());
+        let log = self.log_timers.first().map(|(at, _)| *at);
+        let rare =
+            [log, self.alter.retry_at, self.assignments.send_at, self.storage.deadline(), self.put_off_to];
+        if rare.iter().all(Option::is_none) { usual } else { usual.or_sooner(Instant::soonest(rare)) }
     }
 
     /// The deadline is here.
@@ -364,21 +375,32 @@ impl ReplicaManager {
         if due(&mut self.schedule.producers, now, self.settings.producer_expiration_check_interval) {
             self.expire_producers(ctx, image);
         }
+        self.regular_at = self.schedule.next();
     }
 
     /// What every input ends with: answers that became possible leave, then what this broker asks of others.
+    #[inline(always)]
     fn finish(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage) {
-        while let Some(ix) = self.offline.pop() {
-            self.state_lost(ix);
-            self.fail_produces(ctx, image, ix, ErrorCode::KAFKA_STORAGE_ERROR);
-            self.fail_deletes(ctx, ix, ErrorCode::KAFKA_STORAGE_ERROR);
-            self.notify_changed(ix, true);
+        if !self.offline.is_empty() {
+            self.fail_offline(ctx, image);
         }
         self.complete_ready(ctx, image);
         if !self.stopping {
             self.send_alter_partitions(ctx);
             self.send_assignments(ctx, image);
             self.send_fetches(ctx);
+        }
+    }
+
+    /// Answers what waits for replicas that went offline.
+    #[cold]
+    #[inline(never)]
+    fn fail_offline(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage) {
+        while let Some(ix) = self.offline.pop() {
+            self.state_lost(ix);
+            self.fail_produces(ctx, image, ix, ErrorCode::KAFKA_STORAGE_ERROR);
+            self.fail_deletes(ctx, ix, ErrorCode::KAFKA_STORAGE_ERROR);
+            self.notify_changed(ix, true);
         }
     }
 

@@ -41,6 +41,7 @@ pub(super) struct HeldProduce {
 
 impl ReplicaManager {
     /// Appends records and answers as `acks` asks: at once, when they are committed, or not at all.
+    #[inline(never)]
     pub fn handle_produce(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -129,45 +130,33 @@ impl ReplicaManager {
         verdicts: &[Verdict],
     ) {
         let mut touched: SmallVec<[Touched; 4]> = SmallVec::new();
-        let mut parts = PartitionAnswers::new();
+        let mut parts = PartitionAnswers::with_capacity(incoming.len());
         for (i, one) in incoming.iter().enumerate() {
-            parts.push(self.produce_one(ctx, image, &terms, one, verdicts.get(i), &mut touched));
+            let ix = self.table.find(one.topic, one.index);
+            let topic = match (one.topic, ix) {
+                (TopicRef::Id(id), _) => TopicKey::Id(id),
+                (TopicRef::Name(_), Some(ix)) => TopicKey::Name(self.table.get(ix).topic.clone()),
+                (name, None) => key_of(image, name),
+            };
+            parts.push(PartitionAnswer::refused(topic, one.index, ErrorCode::NONE));
+            let part = &mut parts[i];
+            let appended = match verdicts.get(i).unwrap_or(&Ok(Verification::Off)) {
+                Ok(verification) => {
+                    self.append_one(ctx, image, &terms, one, ix, *verification, part, &mut touched)
+                }
+                Err(refusal) => {
+                    part.message.clone_from(&refusal.message);
+                    Err(refusal.error)
+                }
+            };
+            if let Err(error) = appended {
+                part.error = error;
+                let name =
+                    || TopicPartition { topic: self.topic_name(image, one.topic), partition: one.index };
+                ctx.out.event(|| Event::ProduceRefused { partition: name(), error: error.name().into() });
+            }
         }
         self.appended_all(ctx, image, terms, parts, touched);
-    }
-
-    fn produce_one(
-        &mut self,
-        ctx: &mut Ctx<'_>,
-        image: &MetadataImage,
-        terms: &Terms,
-        one: &Incoming<'_>,
-        verdict: Option<&Verdict>,
-        touched: &mut SmallVec<[Touched; 4]>,
-    ) -> PartitionAnswer {
-        let ix = self.table.find(one.topic, one.index);
-        let topic = match (one.topic, ix) {
-            (TopicRef::Id(id), _) => TopicKey::Id(id),
-            (TopicRef::Name(_), Some(ix)) => TopicKey::Name(self.table.get(ix).topic.clone()),
-            (name, None) => key_of(image, name),
-        };
-        let mut part = PartitionAnswer::refused(topic, one.index, ErrorCode::NONE);
-        let appended = match verdict {
-            Some(Err(refusal)) => {
-                part.message.clone_from(&refusal.message);
-                Err(refusal.error)
-            }
-            Some(Ok(verification)) => {
-                self.append_one(ctx, image, terms, one, ix, *verification, &mut part, touched)
-            }
-            None => self.append_one(ctx, image, terms, one, ix, Verification::Off, &mut part, touched),
-        };
-        if let Err(error) = appended {
-            part.error = error;
-            let name = || TopicPartition { topic: self.topic_name(image, one.topic), partition: one.index };
-            ctx.out.event(|| Event::ProduceRefused { partition: name(), error: error.name().into() });
-        }
-        part
     }
 
     #[allow(clippy::too_many_arguments, reason = "one partition's part of a request; all of it is needed")]
@@ -238,9 +227,21 @@ impl ReplicaManager {
         {
             return ctx.net.respond_encoded(ctx.out, terms.token, frame);
         }
+        self.answer_with_message(ctx, image, terms, &parts, throttle_time_ms);
+    }
+
+    #[inline(never)]
+    fn answer_with_message(
+        &self,
+        ctx: &mut Ctx<'_>,
+        image: &MetadataImage,
+        terms: &Terms,
+        parts: &[PartitionAnswer],
+        throttle_time_ms: i32,
+    ) {
         let mut response = ProduceResponse { throttle_time_ms, ..ProduceResponse::default() };
         let mut hints: Vec<LeaderHint<'_>> = Vec::new();
-        for part in &parts {
+        for part in parts {
             let mut answer = PartitionProduceResponse {
                 index: part.index,
                 error_code: part.error.0,
@@ -318,6 +319,7 @@ struct BatchHead {
 }
 
 /// The batch at `at`, if a whole one is there.
+#[inline(always)]
 fn batch_at(records: &Rope, at: usize) -> Result<Option<BatchHead>, ErrorCode> {
     const MIN_RECORD_SIZE: i32 = 14;
     let left = records.len() - at;

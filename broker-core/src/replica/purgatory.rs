@@ -4,8 +4,9 @@
 //! Here a partition keeps the operations that wait for it, produce in the order of the offsets that they wait for, so
 //! that an advance touches exactly those which it completes.
 
-use alloc::collections::{BTreeSet, VecDeque};
+use alloc::collections::VecDeque;
 use wire::drive::Instant;
+use wire::sorted::DueSet;
 
 use super::append::DelayedProduce;
 use super::delete_records::DelayedDelete;
@@ -34,7 +35,7 @@ pub(super) struct Purgatory {
     pub deletes: Slab<DelayedDelete>,
     /// What waits for the verification of its transaction.
     pub verifying: Slab<Verifying>,
-    pub timeouts: BTreeSet<(Instant, Waiting)>,
+    pub timeouts: DueSet<(Instant, Waiting)>,
     /// Produce requests that came before a new leader's epoch was durable, in their order.
     pub held: VecDeque<HeldProduce>,
 }

@@ -20,7 +20,7 @@ use rand_core::Rng as _;
 use wire::drive::{Instant, Nanos};
 use wire::{ErrorCode, Uuid};
 
-use super::fetch::{FetchOp, Isolation};
+use super::fetch::{FetchOp, Isolation, Read};
 use super::hash::{LookupMap, hash_of};
 use super::partition::PartitionIx;
 use crate::ctx::Rng;
@@ -31,6 +31,8 @@ pub(super) struct SetIx(pub u32);
 
 /// A session may be evicted after it was idle, or has existed, for so long.
 const MIN_EVICTION: Nanos = Nanos::from_secs(120);
+/// Among so few partitions, going through them is faster than hashing.
+const FEW_ENTRIES: usize = 8;
 /// No session.
 pub(super) const INVALID_SESSION_ID: i32 = 0;
 const INITIAL_EPOCH: i32 = 0;
@@ -205,23 +207,30 @@ impl FetchSet {
         self.entries.len() as u32
     }
 
+    #[inline(always)]
     pub(super) fn find(&self, topic: TopicRef<'_>, partition: i32) -> Option<u32> {
-        let same = |at: &u32| {
-            let e = self.entry(*at);
-            e.wanted.partition == partition && e.topic.as_ref() == topic
-        };
-        self.index.find(topic.hash_with(partition), same).copied()
+        let same = |e: &Entry| e.wanted.partition == partition && e.topic.as_ref() == topic;
+        if self.entries.len() <= FEW_ENTRIES {
+            return self.entries.iter().position(|e| e.as_ref().is_some_and(same)).map(|at| at as u32);
+        }
+        self.index.find(topic.hash_with(partition), |at| same(self.entry(*at))).copied()
     }
 
     /// Takes what the request says of a partition; it will be looked at.
+    #[inline(always)]
     pub(super) fn want(&mut self, topic: TopicRef<'_>, wanted: Wanted, name: impl FnOnce() -> TopicKey) {
         if let Some(at) = self.find(topic, wanted.partition) {
             self.entry_mut(at).wanted = wanted;
             self.mark(at);
             return;
         }
+        self.add(topic, wanted, name());
+    }
+
+    #[inline(never)]
+    fn add(&mut self, topic: TopicRef<'_>, wanted: Wanted, key: TopicKey) {
         let entry = Entry {
-            topic: name(),
+            topic: key,
             wanted,
             at: None,
             told_high_watermark: -1,
@@ -267,6 +276,7 @@ impl FetchSet {
     }
 
     /// The entry may have something to tell. Returns whether it was clean until now.
+    #[inline(always)]
     pub(super) fn mark(&mut self, at: u32) -> bool {
         let entry = self.entries[at as usize].as_mut().expect("a live entry");
         let was_clean = !core::mem::replace(&mut entry.dirty, true);
@@ -289,24 +299,47 @@ impl FetchSet {
         self.entry(at).dirty
     }
 
-    /// The dirty entries in the session's order. They stay dirty until [`FetchSet::clean`].
-    pub(super) fn dirty_in_order(&mut self, out: &mut Vec<u32>) {
+    /// An empty read for each dirty entry, in the session's order. They stay dirty until [`FetchSet::clean`].
+    #[inline(always)]
+    pub(super) fn dirty_in_order(&mut self, out: &mut Vec<Read>) {
+        self.sort_dirty();
+        out.extend(self.dirty.iter().map(|entry| Read::refused(*entry, ErrorCode::NONE)));
+    }
+
+    /// The entries that may have something to tell.
+    pub(super) fn dirty(&self) -> &[u32] {
+        &self.dirty
+    }
+
+    /// Puts them into the session's order.
+    #[inline(always)]
+    pub(super) fn sort_dirty(&mut self) {
         let entries = &self.entries;
         let order = |at: &u32| entries[*at as usize].as_ref().map_or(u64::MAX, |e| e.order);
-        if !self.dirty.is_sorted_by_key(order) {
-            self.dirty.sort_unstable_by_key(order);
+        match &mut self.dirty[..] {
+            [first, second] if order(first) > order(second) => core::mem::swap(first, second),
+            [] | [_] | [_, _] => {}
+            many => many.sort_unstable_by_key(order),
         }
-        out.extend_from_slice(&self.dirty);
     }
 
     /// Keeps an entry on the dirty list only if `still` says so.
-    pub(super) fn clean(&mut self, mut still: impl FnMut(u32, &mut Entry) -> bool) {
-        let FetchSet { entries, dirty, .. } = self;
-        dirty.retain(|at| {
-            let entry = entries[*at as usize].as_mut().expect("a live entry");
-            entry.dirty = still(*at, entry);
-            entry.dirty
-        });
+    /// What was found to wait for a request is forgotten.
+    #[inline(always)]
+    pub(super) fn clean(&mut self, mut still: impl FnMut(&mut Entry) -> bool) {
+        self.accumulated = 0;
+        let mut kept = 0;
+        for place in 0..self.dirty.len() {
+            let at = self.dirty[place];
+            let entry = self.entry_mut(at);
+            (entry.available, entry.withheld) = (0, 0);
+            entry.dirty = still(entry);
+            if entry.dirty {
+                self.dirty[kept] = at;
+                kept += 1;
+            }
+        }
+        self.dirty.truncate(kept);
     }
 
     /// The entry gave data: the others come first next time.
@@ -314,16 +347,6 @@ impl FetchSet {
         let order = self.next_order;
         self.next_order += 1;
         self.entry_mut(at).order = order;
-    }
-
-    /// Forgets what was counted while a request waited.
-    pub(super) fn reset_available(&mut self) {
-        self.accumulated = 0;
-        for i in 0..self.dirty.len() {
-            let at = self.dirty[i];
-            let entry = self.entry_mut(at);
-            (entry.available, entry.withheld) = (0, 0);
-        }
     }
 }
 

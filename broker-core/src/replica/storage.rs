@@ -108,6 +108,7 @@ pub(super) struct Storage {
 
 impl Storage {
     /// When something that was deleted is to be removed.
+    #[inline]
     pub(super) fn deadline(&self) -> Option<Instant> {
         self.dead.first_key_value().map(|((at, _), _)| *at)
     }
@@ -133,6 +134,11 @@ impl ReplicaManager {
     /// Ids of log directories that failed since the last call: the controller must hear of them.
     pub fn take_failed_dirs(&mut self) -> Vec<Uuid> {
         core::mem::take(&mut self.storage.failed)
+    }
+
+    /// Whether [`ReplicaManager::take_failed_dirs`] has anything to give.
+    pub fn has_failed_dirs(&self) -> bool {
+        !self.storage.failed.is_empty()
     }
 
     /// The metadata is complete as of now: logs that it does not give to this broker are put aside.
@@ -295,6 +301,7 @@ impl ReplicaManager {
     // --- durability
 
     /// A log did something: its durability requests and its timer are registered.
+    #[inline]
     pub(super) fn after_log_change(&mut self, ix: PartitionIx) {
         let partition = self.table.get_mut(ix);
         let Some(log) = &mut partition.log else { return };
@@ -305,13 +312,23 @@ impl ReplicaManager {
             // it is durable.
             partition.flush_barrier = Some(end);
         }
-        let due = log.deadline();
-        let dir = partition.dir;
+        if log.deadline() != partition.log_timer || log.has_tickets() {
+            self.follow_log(ix);
+        }
+    }
+
+    /// A log has another deadline, or waits for the disk.
+    #[inline(never)]
+    fn follow_log(&mut self, ix: PartitionIx) {
+        let partition = self.table.get_mut(ix);
+        let (due, dir) = (partition.log().deadline(), partition.dir);
         if due != partition.log_timer {
             if let Some(old) = core::mem::replace(&mut partition.log_timer, due) {
                 self.log_timers.remove(&(old, ix));
             }
-            self.log_timers.extend(due.map(|due| (due, ix)));
+            if let Some(due) = due {
+                self.log_timers.insert((due, ix));
+            }
         }
         for ticket in self.table.get_mut(ix).log_mut().take_tickets() {
             self.register(dir, ticket, Purpose::Log(ix));

@@ -20,6 +20,13 @@ struct Topic {
     replicas: usize,
 }
 
+impl Topic {
+    fn replica(&self, partition: i32) -> Option<PartitionIx> {
+        let ix = *self.partitions.get(usize::try_from(partition).ok()?)?;
+        (ix != NONE).then_some(PartitionIx(ix))
+    }
+}
+
 /// The replicas of this broker.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Table {
@@ -33,14 +40,17 @@ pub(super) struct Table {
 
 impl Table {
     /// Where a replica is.
+    #[inline]
     pub(super) fn find(&self, topic: TopicRef<'_>, partition: i32) -> Option<PartitionIx> {
         let at = match topic {
+            // Comparing a few ids takes less than hashing one.
+            TopicRef::Id(id) if self.topics.len() <= 4 => {
+                return self.topics.iter().flatten().find(|topic| topic.id == id)?.replica(partition);
+            }
             TopicRef::Id(id) => self.by_id.get(&id.0),
             TopicRef::Name(name) => self.by_name.get(name),
         }?;
-        let topic = self.topics[*at as usize].as_ref().expect("indexed topics are there");
-        let ix = *topic.partitions.get(usize::try_from(partition).ok()?)?;
-        (ix != NONE).then_some(PartitionIx(ix))
+        self.topics[*at as usize].as_ref().expect("indexed topics are there").replica(partition)
     }
 
     pub(super) fn get(&self, ix: PartitionIx) -> &Partition {

@@ -44,6 +44,7 @@ impl ReplicaManager {
 
     /// How much more there is for a follower's waiting request when a listed partition was appended to: nothing while the
     /// follower is throttled, and once it is not, what was withheld from it as well.
+    #[inline(never)]
     pub(super) fn let_through(
         &mut self,
         now: Instant,
@@ -67,7 +68,7 @@ impl ReplicaManager {
     }
 
     /// For how many milliseconds a client has to wait because what was read for it goes over its quota.
-    #[inline]
+    #[inline(never)]
     pub(super) fn throttle_client(
         &self,
         ctx: &mut Ctx<'_>,
@@ -76,7 +77,7 @@ impl ReplicaManager {
         op: FetchOp,
         reads: &[Read],
     ) -> Option<i32> {
-        if !ctx.net.measures_clients() || self.sets.get(at).follower.is_some() {
+        if self.sets.get(at).follower.is_some() {
             return None;
         }
         let bytes = self.response_bytes(image, at, op, reads);
@@ -94,6 +95,7 @@ impl ReplicaManager {
 
     /// Answers a client with nothing but the time that it has to wait, and makes no session. What it wanted is still
     /// there.
+    #[inline(never)]
     pub(super) fn answer_throttled(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -108,7 +110,7 @@ impl ReplicaManager {
         };
         let response = FetchResponse { session_id, throttle_time_ms, ..FetchResponse::default() };
         ctx.net.respond(ctx.out, op.token, &response);
-        set.reset_available();
+        set.clean(|_| true);
         if set.session_id == INVALID_SESSION_ID {
             self.drop_set(at);
         }

@@ -21,6 +21,8 @@ use crate::net::{Call, CallOutcome, Peer};
 const LIST_OFFSETS_VERSION: i16 = 11;
 
 impl ReplicaManager {
+    #[cold]
+    #[inline(never)]
     pub(super) fn truncate_to_leader(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -98,6 +100,8 @@ impl ReplicaManager {
 
     // --- out of range
 
+    #[cold]
+    #[inline(never)]
     pub(super) fn ask_offset(&mut self, ctx: &mut Ctx<'_>, call: FetchCall) {
         let (partition, leader_epoch, timestamp) = match call.what {
             Asked::LatestOffset { partition, leader_epoch } => (partition, leader_epoch, LATEST_TIMESTAMP),
@@ -125,6 +129,8 @@ impl ReplicaManager {
         ctx.net.call(ctx.now, ctx.out, to, &request, LIST_OFFSETS_VERSION, timeout, Call::Fetcher(call));
     }
 
+    #[cold]
+    #[inline(never)]
     pub(super) fn offset_arrived(&mut self, ctx: &mut Ctx<'_>, call: &FetchCall, outcome: CallOutcome) {
         let (Asked::LatestOffset { partition: id, leader_epoch }
         | Asked::EarliestOffset { partition: id, leader_epoch }) = call.what

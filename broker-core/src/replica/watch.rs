@@ -11,7 +11,7 @@ use super::ReplicaManager;
 use super::fetch::{FetchOp, Isolation, Read, Refusal};
 use super::partition::PartitionIx;
 use super::purgatory::Waiting;
-use super::session::SetIx;
+use super::session::{FetchSet, SetIx};
 use crate::ctx::Ctx;
 use crate::metadata::MetadataImage;
 
@@ -19,6 +19,7 @@ impl ReplicaManager {
     // --- who watches what
 
     /// Where an entry's partition is; the sets of sessions remember it and are told of its changes.
+    #[inline(never)]
     pub(super) fn locate_entry(
         &mut self,
         image: &MetadataImage,
@@ -28,9 +29,6 @@ impl ReplicaManager {
         let set = self.sets.get(at);
         let watching = set.watching;
         let e = set.entry(entry);
-        if let Some(ix) = e.at {
-            return Ok(ix);
-        }
         match self.table.find(e.topic.as_ref(), e.wanted.partition) {
             Some(ix) => {
                 if watching {
@@ -52,6 +50,7 @@ impl ReplicaManager {
     }
 
     /// Lets partitions tell the set of changes from now on.
+    #[inline(never)]
     pub(super) fn watch_all(&mut self, at: SetIx) {
         if core::mem::replace(&mut self.sets.get_mut(at).watching, true) {
             return;
@@ -84,10 +83,23 @@ impl ReplicaManager {
         state.fetched(fetch_offset, log_start, fetched_at, fetch_offset, follower.broker_epoch);
     }
 
+    /// Something changes for an entry: it is looked at with the next answer.
+    #[inline(always)]
+    fn touch(&mut self, at: SetIx, entry: u32) -> &mut FetchSet {
+        if !self.sets.get(at).is_dirty(entry) {
+            self.settle_follower(at, entry);
+            self.sets.get_mut(at).mark(entry);
+        }
+        self.sets.get_mut(at)
+    }
+
     // --- waiting
 
+    #[inline(always)]
     pub(super) fn park(&mut self, at: SetIx, op: FetchOp, reads: &[Read]) {
-        self.watch_all(at);
+        if !self.sets.get(at).watching {
+            self.watch_all(at);
+        }
         let set = self.sets.get_mut(at);
         set.accumulated = 0;
         for read in reads {
@@ -101,6 +113,7 @@ impl ReplicaManager {
     }
 
     /// Takes the request that waits, if one does.
+    #[inline(always)]
     pub(super) fn unpark(&mut self, at: SetIx) -> Option<FetchOp> {
         let op = self.sets.get_mut(at).parked.take()?;
         let was_there = self.purgatory.timeouts.remove(&(op.deadline, Waiting::Fetch(at)));
@@ -116,6 +129,7 @@ impl ReplicaManager {
     }
 
     /// Answers every waiting request that something new was found for.
+    #[inline(always)]
     pub(super) fn complete_ready(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage) {
         while let Some(at) = self.ready.pop_front() {
             self.sets.get_mut(at).ready = false;
@@ -124,6 +138,7 @@ impl ReplicaManager {
     }
 
     /// Ends a set: what waits is answered, and nobody watches for it any more.
+    #[inline(never)]
     pub(super) fn end_set(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, at: SetIx) {
         self.sets.uncache(at);
         match self.unpark(at) {
@@ -136,6 +151,7 @@ impl ReplicaManager {
         }
     }
 
+    #[inline(never)]
     pub(super) fn drop_set(&mut self, at: SetIx) {
         for entry in 0..self.sets.get(at).slots() {
             let Some(ix) = self.sets.get(at).live_entry(entry).and_then(|e| e.at) else { continue };
@@ -159,9 +175,7 @@ impl ReplicaManager {
             if self.sets.get(at).isolation != Isolation::LogEnd {
                 continue;
             }
-            self.settle_follower(at, entry);
-            let set = self.sets.get_mut(at);
-            set.mark(entry);
+            let set = self.touch(at, entry);
             let Some(op) = &set.parked else { continue };
             let (min_bytes, limit) = (op.min_bytes, op.max_bytes);
             let bytes = match listed {
@@ -185,9 +199,7 @@ impl ReplicaManager {
     pub(super) fn notify_high_watermark(&mut self, ctx: &mut Ctx<'_>, ix: PartitionIx) {
         for i in 0..self.table.get(ix).watchers.len() {
             let (at, entry) = self.table.get(ix).watchers[i];
-            self.settle_follower(at, entry);
-            let set = self.sets.get_mut(at);
-            set.mark(entry);
+            let set = self.touch(at, entry);
             let Some(op) = &set.parked else { continue };
             if op.isolation == Isolation::LogEnd {
                 continue;
@@ -224,8 +236,7 @@ impl ReplicaManager {
     pub(super) fn notify_changed(&mut self, ix: PartitionIx, wake: bool) {
         for i in 0..self.table.get(ix).watchers.len() {
             let (at, entry) = self.table.get(ix).watchers[i];
-            self.settle_follower(at, entry);
-            self.sets.get_mut(at).mark(entry);
+            self.touch(at, entry);
             if wake {
                 self.wake(at);
             }

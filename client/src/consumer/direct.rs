@@ -9,12 +9,12 @@ use wire::{ErrorCode, Reader, Rope, Uuid};
 use super::Consumer;
 use super::session::NextFetch;
 
-/// An answer, header included, if it has the usual form.
-pub(super) fn answer(frame: &Rope, version: i16) -> Option<fetch::Response> {
+/// Reads an answer, header included; whether it has the usual form.
+pub(super) fn read_answer(frame: &Rope, version: i16, response: &mut fetch::Response) -> bool {
     let mut reader = Reader::new(frame);
     // The header: a correlation id, which the connection has checked, and no tagged field.
     let is_usual = version == fetch::VERSION && reader.i32().is_ok() && reader.u8() == Ok(0);
-    is_usual.then(|| fetch::Response::read(&mut reader)).flatten()
+    is_usual && response.read(&mut reader).is_some()
 }
 
 impl Consumer {
@@ -60,11 +60,11 @@ impl Consumer {
     }
 
     /// Takes an answer that has the usual form.
-    pub(super) fn fetched_as_usual(&mut self, now: Instant, node: i32, response: fetch::Response) {
+    pub(super) fn fetched_as_usual(&mut self, now: Instant, node: i32, response: &mut fetch::Response) {
         let source = self.sources.get_mut(&node).expect("who was asked is a source");
         source.session.answered(ErrorCode::NONE, response.session_id);
         let Some(topic) = self.net.metadata.topic_with_id(response.topic_id) else { return };
-        for partition in response.partitions {
+        for partition in &mut response.partitions {
             let key = (topic, partition.index);
             self.partition_fetched(now, node, key, partition, Vec::new(), -1);
         }

@@ -1,9 +1,10 @@
 //! What one fetch brought of one partition, until it is consumed (`CompletedFetch.java`).
 
+use alloc::boxed::Box;
 use alloc::format;
 use alloc::vec::Vec;
 
-use wire::batch::{Batch, Batches, ControlRecordType, Record, Records};
+use wire::batch::{Batch, BatchError, ControlRecordType, Record, Records, Unread};
 use wire::messages::fetch_response::AbortedTransaction;
 use wire::sorted::SortedSet;
 use wire::{Codecs, Rope};
@@ -24,11 +25,19 @@ pub(super) struct Fetched {
     /// The leader epoch of the last batch that was looked at.
     pub last_epoch: Option<i32>,
     rest: Rope,
-    /// The batch being read, and how many of its records are.
-    current: Option<(Records, usize)>,
-    /// Transactions that were aborted, by first offset; absent when reading uncommitted.
-    aborted: Option<Vec<AbortedTransaction>>,
-    aborted_producers: SortedSet<i64>,
+    /// The batch in which a poll has reached its limit, and what is left of it.
+    interrupted: Option<Box<(Records, Unread)>>,
+    /// Absent if there are none, or when reading uncommitted.
+    aborted: Option<Box<Aborted>>,
+}
+
+/// Transactions that were aborted.
+#[derive(Clone, Debug)]
+struct Aborted {
+    /// Those that have not begun where the consumer is, the first one last.
+    ahead: Vec<AbortedTransaction>,
+    /// Who is in one there.
+    producers: SortedSet<i64>,
 }
 
 /// Whether records of a batch are for the application.
@@ -38,85 +47,95 @@ enum Take {
 }
 
 impl Fetched {
+    #[inline]
     pub fn new(key: Key, offset: i64, records: Rope, aborted: Option<Vec<AbortedTransaction>>) -> Fetched {
-        let mut aborted = aborted;
-        if let Some(aborted) = &mut aborted {
-            // The next one is taken from the end.
-            aborted.sort_by_key(|transaction| core::cmp::Reverse(transaction.first_offset));
-        }
-        Fetched {
-            key,
-            next_offset: offset,
-            last_epoch: None,
-            rest: records,
-            current: None,
-            aborted,
-            aborted_producers: SortedSet::new(),
-        }
+        let aborted = aborted.filter(|ahead| !ahead.is_empty()).map(|mut ahead| {
+            ahead.sort_by_key(|transaction| core::cmp::Reverse(transaction.first_offset));
+            Box::new(Aborted { ahead, producers: SortedSet::new() })
+        });
+        Fetched { key, next_offset: offset, last_epoch: None, rest: records, interrupted: None, aborted }
     }
 
     /// Hands at most `limit` records to `sink`, and says how many. Fewer than `limit`: all is consumed.
+    #[inline(never)]
     pub fn take(
         &mut self,
         partition: &TopicPartition,
         limit: usize,
         check_crcs: bool,
         codecs: &dyn Codecs,
-        sink: &mut dyn FnMut(&TopicPartition, &Record<'_>),
+        sink: &mut impl FnMut(&TopicPartition, &Record<'_>),
     ) -> Result<usize, ClientError> {
-        let mut taken = 0;
-        loop {
-            if self.current.is_none() && !self.next_batch(partition, check_crcs, codecs)? {
-                return Ok(taken);
-            }
-            let (records, read) = self.current.as_mut().expect("just made");
-            let end_of_batch = records.header().next_offset();
-            let mut iter = records.iter().skip(*read);
-            let ended = loop {
-                if taken == limit {
-                    break false;
+        let mut room = limit;
+        while !self.is_consumed() {
+            let (records, unread) = match self.interrupted.take() {
+                Some(interrupted) => *interrupted,
+                None => {
+                    let Some(records) = self.next_batch(partition, check_crcs, codecs)? else { break };
+                    let unread = records.iter().unread();
+                    (records, unread)
                 }
-                let Some(record) = iter.next() else { break true };
-                let record = record.map_err(|error| corrupt(partition, &format!("{error}")))?;
-                *read += 1;
+            };
+            let mut iter = records.iter_from(unread);
+            while room > 0
+                && let Some(record) = iter.next()
+            {
+                let record = record.map_err(|error| corrupt(partition, error))?;
                 // Batches come whole: what lies before the position was consumed already.
                 if record.offset >= self.next_offset {
                     sink(partition, &record);
                     self.next_offset = record.offset.saturating_add(1);
-                    taken += 1;
+                    room -= 1;
                 }
-            };
-            if !ended {
-                return Ok(taken);
+            }
+            if room == 0 {
+                let unread = iter.unread();
+                self.interrupted = Some(Box::new((records, unread)));
+                break;
             }
             // Compaction keeps the last offset of a batch even if its record is gone.
-            self.next_offset = self.next_offset.max(end_of_batch);
-            self.current = None;
+            self.next_offset = self.next_offset.max(records.header().next_offset());
         }
+        Ok(limit - room)
     }
 
     /// Whether nothing is left.
     pub fn is_consumed(&self) -> bool {
-        self.current.is_none() && self.rest.is_empty()
+        self.interrupted.is_none() && self.rest.is_empty()
     }
 
+    #[inline(always)]
     fn next_batch(
         &mut self,
         partition: &TopicPartition,
         check_crcs: bool,
         codecs: &dyn Codecs,
-    ) -> Result<bool, ClientError> {
+    ) -> Result<Option<Records>, ClientError> {
+        if self.aborted.is_none()
+            && let Some(records) = Records::take_plain(&mut self.rest, codecs)
+        {
+            let epoch = records.header().partition_leader_epoch;
+            self.last_epoch = (epoch >= 0).then_some(epoch);
+            return Ok(Some(records));
+        }
+        self.any_next_batch(partition, check_crcs, codecs)
+    }
+
+    #[inline(never)]
+    fn any_next_batch(
+        &mut self,
+        partition: &TopicPartition,
+        check_crcs: bool,
+        codecs: &dyn Codecs,
+    ) -> Result<Option<Records>, ClientError> {
         loop {
-            let mut batches = Batches::new(&self.rest);
-            let Some(batch) = batches.next() else {
+            let Some(batch) = Batch::take_first(&mut self.rest) else {
                 // A batch that was cut off at the end is fetched again.
                 self.rest = Rope::new();
-                return Ok(false);
+                return Ok(None);
             };
-            let batch = batch.map_err(|error| corrupt(partition, &format!("{error}")))?;
+            let batch = batch.map_err(|error| corrupt(partition, error))?;
             let header = batch.header;
-            let size = batch.bytes.len();
-            self.rest.advance(size);
             self.last_epoch = (header.partition_leader_epoch >= 0).then_some(header.partition_leader_epoch);
             if check_crcs && batch.check_crc(codecs).is_err() {
                 let base = header.base_offset;
@@ -126,16 +145,10 @@ impl Fetched {
                     header.crc
                 )));
             }
-            let records = || {
-                batch
-                    .records(codecs, MAX_DECOMPRESSED)
-                    .map_err(|error| corrupt(partition, &format!("{error}")))
-            };
+            let records =
+                || batch.records(codecs, MAX_DECOMPRESSED).map_err(|error| corrupt(partition, error));
             match self.judge(&batch, records)? {
-                Take::Records => {
-                    self.current = Some((records()?, 0));
-                    return Ok(true);
-                }
+                Take::Records => return records().map(Some),
                 Take::Skip => self.next_offset = self.next_offset.max(header.next_offset()),
             }
         }
@@ -150,19 +163,18 @@ impl Fetched {
         let header = &batch.header;
         let control = header.attributes.is_control();
         if let Some(aborted) = self.aborted.as_mut().filter(|_| header.producer_id >= 0) {
-            while aborted.last().is_some_and(|next| next.first_offset <= header.last_offset()) {
-                let next = aborted.pop().expect("just seen");
-                self.aborted_producers.insert(next.producer_id);
+            while aborted.ahead.last().is_some_and(|next| next.first_offset <= header.last_offset()) {
+                let next = aborted.ahead.pop().expect("just seen");
+                aborted.producers.insert(next.producer_id);
             }
             if control {
                 let records = records()?;
                 let kind =
                     records.iter().next().and_then(Result::ok).and_then(|record| record.key.map(kind_of));
                 if kind == Some(ControlRecordType::Abort) {
-                    self.aborted_producers.remove(&header.producer_id);
+                    aborted.producers.remove(&header.producer_id);
                 }
-            } else if header.attributes.is_transactional()
-                && self.aborted_producers.contains(&header.producer_id)
+            } else if header.attributes.is_transactional() && aborted.producers.contains(&header.producer_id)
             {
                 return Ok(Take::Skip);
             }
@@ -175,7 +187,9 @@ fn kind_of(key: &[u8]) -> ControlRecordType {
     ControlRecordType::parse_key(key).unwrap_or(ControlRecordType::from_id(-1))
 }
 
-fn corrupt(partition: &TopicPartition, why: &str) -> ClientError {
+#[cold]
+#[inline(never)]
+fn corrupt(partition: &TopicPartition, why: BatchError) -> ClientError {
     ClientError::kafka(format!(
         "Received exception when fetching the next record from {partition}. If needed, please seek past the record to \
          continue consumption. ({why})"

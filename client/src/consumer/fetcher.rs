@@ -94,6 +94,7 @@ impl Consumer {
         self.net.send(now, node, &request, SendOptions::at(version), call, out);
     }
 
+    #[inline(never)]
     fn fetch_topics(&self, next: &NextFetch, named: bool) -> Vec<FetchTopic<'static>> {
         let mut topics: Vec<FetchTopic<'static>> = Vec::new();
         let mut last: Option<(crate::metadata::TopicIndex, Uuid)> = None;
@@ -161,6 +162,7 @@ impl Consumer {
         }
     }
 
+    #[inline(never)]
     fn fetch_done(&mut self, now: Now, done: &Done<Call>, out: &mut Outputs) {
         let source = self.sources.get_mut(&done.node).expect("who was asked is a source");
         source.pending = false;
@@ -170,8 +172,9 @@ impl Consumer {
             self.leave_preferred(|preferred, _| preferred == done.node);
             return;
         };
-        if let Some(response) = direct::answer(frame, done.version) {
-            return self.fetched_as_usual(now.mono, done.node, response);
+        let mut usual = fetch::Response::default();
+        if direct::read_answer(frame, done.version, &mut usual) {
+            return self.fetched_as_usual(now.mono, done.node, &mut usual);
         }
         match done.decode::<FetchRequest<'_>>(frame) {
             Ok(response) => self.fetch_answered(now, done.node, response, out),
@@ -182,6 +185,7 @@ impl Consumer {
         }
     }
 
+    #[inline(never)]
     fn fetch_answered(&mut self, now: Now, node: i32, response: FetchResponse<'_>, out: &mut Outputs) {
         let source = self.sources.get_mut(&node).expect("who was asked is a source");
         let error = ErrorCode(response.error_code);
@@ -203,7 +207,7 @@ impl Consumer {
                 let key = (index, data.partition_index);
                 if ErrorCode(data.error_code) == ErrorCode::NONE {
                     let aborted = data.aborted_transactions.unwrap_or_default();
-                    let partition = fetch::Partition {
+                    let partition = &mut fetch::Partition {
                         index: data.partition_index,
                         high_watermark: data.high_watermark,
                         last_stable_offset: data.last_stable_offset,
@@ -242,7 +246,7 @@ impl Consumer {
         now: Instant,
         node: i32,
         key: Key,
-        data: fetch::Partition,
+        data: &mut fetch::Partition,
         aborted: Vec<AbortedTransaction>,
         preferred: i32,
     ) {
@@ -280,9 +284,11 @@ impl Consumer {
             _ if self.config.common.mutants.has(Mutant::AbortedNotFiltered) => Some(Vec::new()),
             Isolation::ReadCommitted => Some(aborted),
         };
-        self.buffer.push_back((node, Fetched::new(key, offset, data.records, aborted)));
+        self.buffer.push_back((node, Fetched::new(key, offset, core::mem::take(&mut data.records), aborted)));
     }
 
+    #[cold]
+    #[inline(never)]
     fn partition_failed(
         &mut self,
         now: Instant,

@@ -280,7 +280,12 @@ impl Consumer {
 
     /// Takes an input and what ended by it.
     pub fn handle(&mut self, now: Now, input: &Input, out: &mut Outputs) {
-        self.net.handle(now.mono, input, out);
+        self.take(now, input.clone(), out);
+    }
+
+    /// The same for an input that nobody else needs.
+    pub fn take(&mut self, now: Now, input: Input, out: &mut Outputs) {
+        self.net.take(now.mono, input, out);
         while let Some(done) = self.net.next_done() {
             self.call_done(now, done, out);
         }
@@ -322,24 +327,25 @@ impl Consumer {
         &mut self,
         codecs: &dyn Codecs,
         out: &mut Outputs,
-        sink: &mut dyn FnMut(&TopicPartition, &Record<'_>),
+        sink: &mut impl FnMut(&TopicPartition, &Record<'_>),
     ) -> Result<usize, ClientError> {
         if let Some(error) = self.error.take() {
             return Err(error);
         }
         let mut taken = 0;
         while taken < self.config.max_poll_records {
-            let Some((node, mut fetched)) = self.buffer.pop_front() else { break };
-            let key = fetched.key;
-            let position = self.partitions.get(&key).filter(|state| state.is_fetchable());
-            let position = position.and_then(|state| state.position);
+            let Some((node, fetched)) = self.buffer.front_mut() else { break };
+            let (node, key) = (*node, fetched.key);
             // Records that are not next in line belong to a request from before a seek or a reset.
-            let in_line = position.is_some_and(|position| position.offset == fetched.next_offset);
-            if !in_line {
+            let state = self.partitions.get_mut(&key).filter(|state| {
+                state.is_fetchable()
+                    && state.position.is_some_and(|position| position.offset == fetched.next_offset)
+            });
+            let Some(state) = state else {
+                self.buffer.pop_front();
                 self.consumed(node, key);
                 continue;
-            }
-            let state = self.partitions.get_mut(&key).expect("just seen");
+            };
             let limit = self.config.max_poll_records - taken;
             let result = fetched.take(&state.partition, limit, self.config.check_crcs, codecs, sink);
             let position = state.position.as_mut().expect("just seen");
@@ -347,17 +353,13 @@ impl Consumer {
                 position.offset = fetched.next_offset;
                 position.epoch = fetched.last_epoch.or(position.epoch);
             }
+            if result.is_err() || fetched.is_consumed() {
+                self.buffer.pop_front();
+                self.consumed(node, key);
+            }
             match result {
-                Ok(count) => {
-                    taken += count;
-                    if fetched.is_consumed() {
-                        self.consumed(node, key);
-                    } else {
-                        self.buffer.push_front((node, fetched));
-                    }
-                }
+                Ok(count) => taken += count,
                 Err(error) => {
-                    self.consumed(node, key);
                     out.event(|| ClientEvent::RequestFailed { api: "Fetch", error: error.code.name() });
                     if taken == 0 {
                         return Err(error);

@@ -5,6 +5,7 @@
 
 use alloc::vec::Vec;
 
+use smallvec::SmallVec;
 use wire::Uuid;
 use wire::error::ErrorCode;
 use wire::sorted::{SortedMap, SortedSet};
@@ -25,7 +26,7 @@ pub(super) struct NextFetch {
     pub session_id: i32,
     pub epoch: i32,
     /// What the request names.
-    pub send: Vec<(Key, Wanted)>,
+    pub send: SmallVec<[(Key, Wanted); 2]>,
     /// What the broker shall forget.
     pub forget: Vec<(Key, Uuid)>,
 }
@@ -60,7 +61,7 @@ impl FetchSession {
     pub fn build(&mut self, wanted: impl Fn(Key) -> Option<Wanted>) -> Option<NextFetch> {
         let full = self.epoch == FetchSession::INITIAL;
         let mut next = NextFetch { session_id: self.id, epoch: self.epoch, ..NextFetch::default() };
-        for key in core::mem::take(&mut self.changed) {
+        for &key in &self.changed {
             match wanted(key) {
                 Some(wanted) => {
                     let before = self.partitions.insert(key, wanted);
@@ -80,6 +81,7 @@ impl FetchSession {
                 }
             }
         }
+        self.changed.clear();
         if full {
             next.send = self.partitions.iter().map(|(&key, &wanted)| (key, wanted)).collect();
         }

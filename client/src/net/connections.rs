@@ -26,6 +26,8 @@ impl<C> NetworkClient<C> {
     }
 
     /// Takes the brokers of the metadata over. Connections to brokers that are no longer there stay until they break.
+    #[cold]
+    #[inline(never)]
     pub(super) fn take_nodes(&mut self) {
         self.metadata_version = self.metadata.version();
         for node in &mut self.nodes {
@@ -47,6 +49,8 @@ impl<C> NetworkClient<C> {
         self.nodes.retain(|node| node.known || node.pinned || node.conn.is_some());
     }
 
+    #[cold]
+    #[inline(never)]
     pub(super) fn connect(&mut self, now: Instant, at: usize, out: &mut Outputs) {
         let node = &mut self.nodes[at];
         assert!(node.conn.is_none(), "one connection for each node");
@@ -55,6 +59,8 @@ impl<C> NetworkClient<C> {
         out.items.push(Output::Connect { conn, to: node.endpoint.clone() });
     }
 
+    #[cold]
+    #[inline(never)]
     pub(super) fn connected(&mut self, now: Instant, conn: ConnId, out: &mut Outputs) {
         let Some(at) = self.with_connection(conn) else { return };
         self.nodes[at].state = State::CheckingVersions;
@@ -72,11 +78,11 @@ impl<C> NetworkClient<C> {
         self.transmit(now, at, &request, version, (deadline, Kind::Versions), out);
     }
 
-    pub(super) fn frame(&mut self, now: Instant, conn: ConnId, frame: &Rope, out: &mut Outputs) {
+    pub(super) fn frame(&mut self, now: Instant, conn: ConnId, frame: Rope, out: &mut Outputs) {
         let Some(at) = self.with_connection(conn) else { return };
         let node = &mut self.nodes[at];
         node.last_used = now;
-        let correlation = Reader::new(frame).i32().ok();
+        let correlation = Reader::new(&frame).i32().ok();
         let answers_first =
             node.in_flight.front().is_some_and(|first| Some(first.correlation) == correlation);
         if !answers_first {
@@ -85,19 +91,19 @@ impl<C> NetworkClient<C> {
             out.event(|| ClientEvent::Warning { text });
             return self.drop_connection(now, at, false, out);
         }
-        let InFlight { correlation, key, version, kind, .. } = node.in_flight.pop_front().expect("just seen");
-        if let Some(time) = throttle_time(frame, key, version) {
+        let InFlight { correlation, key, version, kind, .. } = node.answered().expect("just seen");
+        if let Some(time) = throttle_time(&frame, key, version) {
             node.throttle(now + time);
             self.throttled = true;
         }
         match kind {
             Kind::Call(call) => {
-                let outcome = Outcome::Answered(frame.clone());
+                let outcome = Outcome::Answered(frame);
                 let node = self.nodes[at].id;
                 self.done.push_back(Done { call, node, key, version, correlation, outcome });
             }
-            Kind::Metadata => self.metadata_answered(now, at, version, frame, out),
-            Kind::Versions => self.versions_answered(now, at, version, frame, out),
+            Kind::Metadata => self.metadata_answered(now, at, version, &frame, out),
+            Kind::Versions => self.versions_answered(now, at, version, &frame, out),
         }
     }
 
@@ -109,6 +115,8 @@ impl<C> NetworkClient<C> {
         }
     }
 
+    #[cold]
+    #[inline(never)]
     fn versions_answered(&mut self, now: Instant, at: usize, version: i16, frame: &Rope, out: &mut Outputs) {
         match self.nodes[at].versions.take(frame, version) {
             Ok(ErrorCode::NONE) => {
@@ -159,6 +167,8 @@ impl<C> NetworkClient<C> {
         self.drop_connection(now, at, false, out);
     }
 
+    #[cold]
+    #[inline(never)]
     pub(super) fn closed(&mut self, now: Instant, conn: ConnId, why: ConnError, out: &mut Outputs) {
         let Some(at) = self.with_connection(conn) else { return };
         let node = &mut self.nodes[at];
@@ -177,6 +187,8 @@ impl<C> NetworkClient<C> {
     }
 
     /// Closes a connection from this side.
+    #[cold]
+    #[inline(never)]
     pub(super) fn drop_connection(&mut self, now: Instant, at: usize, timed_out: bool, out: &mut Outputs) {
         if let Some(conn) = self.nodes[at].conn.take() {
             out.items.push(Output::Close { conn });
@@ -205,6 +217,7 @@ impl<C> NetworkClient<C> {
         self.metadata.request_update();
     }
 
+    #[inline(never)]
     pub(super) fn time_out(&mut self, now: Instant, out: &mut Outputs) {
         for at in 0..self.nodes.len() {
             let node = &self.nodes[at];

@@ -167,40 +167,43 @@ impl<C> NetworkClient<C> {
 
     /// Takes what concerns connections; everything else is the owner's.
     pub fn handle(&mut self, now: Instant, input: &Input, out: &mut Outputs) {
+        self.take(now, input.clone(), out);
+    }
+
+    /// The same for an input that nobody else needs.
+    #[inline]
+    pub fn take(&mut self, now: Instant, input: Input, out: &mut Outputs) {
         if self.throttled {
             self.end_throttles(now);
         }
         match input {
-            Input::Connected { conn } => self.connected(now, *conn, out),
-            Input::ConnectFailed { conn, why } => self.closed(now, *conn, *why, out),
-            Input::Closed { conn, why } => self.closed(now, *conn, *why, out),
-            Input::Frame { conn, frame } => self.frame(now, *conn, frame, out),
+            Input::Connected { conn } => self.connected(now, conn, out),
+            Input::ConnectFailed { conn, why } => self.closed(now, conn, why, out),
+            Input::Closed { conn, why } => self.closed(now, conn, why, out),
+            Input::Frame { conn, frame } => self.frame(now, conn, frame, out),
+            // Mostly it is the owner's time that has come.
+            Input::Timer if self.nodes.iter().all(|node| node.is_calm(now, self.settings.max_idle)) => {}
             Input::Timer => self.time_out(now, out),
             Input::Start | Input::Stop | Input::Stdin { .. } | Input::StdinClosed => {}
         }
     }
 
     /// The next request that ended.
+    #[inline]
     pub fn next_done(&mut self) -> Option<Done<C>> {
         self.done.pop_front()
     }
 
     /// When the client wants [`Input::Timer`], its metadata included.
     pub fn next_deadline(&self) -> Option<Instant> {
-        let mut earliest = self.metadata_deadline();
-        for node in &self.nodes {
-            earliest = sooner(earliest, node.deadline(self.settings.max_idle));
-        }
-        earliest
+        let nodes = self.nodes.iter().map(|node| node.deadline(self.settings.max_idle));
+        nodes.fold(Instant::NEVER, Instant::min).or_sooner(self.metadata_deadline()).if_ever()
     }
 
     /// The same for an owner that does not wake up because of a request's time, and only looks at it when it is awake.
     pub fn next_deadline_of_connections(&self) -> Option<Instant> {
-        let mut earliest = self.metadata_deadline();
-        for node in &self.nodes {
-            earliest = sooner(earliest, node.deadline_of_connection(self.settings.max_idle));
-        }
-        earliest
+        let nodes = self.nodes.iter().map(|node| node.deadline_of_connection(self.settings.max_idle));
+        nodes.fold(Instant::NEVER, Instant::min).or_sooner(self.metadata_deadline()).if_ever()
     }
 
     fn metadata_deadline(&self) -> Option<Instant> {
@@ -250,6 +253,7 @@ impl<C> NetworkClient<C> {
     }
 
     /// The latest version, at most `latest`, of an API that both the broker and this crate know.
+    #[inline]
     pub fn version(&self, id: i32, key: ApiKey, latest: i16) -> Option<i16> {
         let node = &self.nodes[self.position(id)?];
         let ours = key.info().stable()?;

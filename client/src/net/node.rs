@@ -9,7 +9,6 @@ use wire::frame::ResponseHeader;
 use wire::messages::api_versions_response::ApiVersionsResponse;
 use wire::{ApiKey, DecodeError, Message, Reader, Rope, VersionRange};
 
-use super::sooner;
 use crate::Rng;
 use crate::backoff::Backoff;
 
@@ -63,6 +62,10 @@ pub(super) struct Versions {
 
 impl Versions {
     pub fn range(&self, key: ApiKey) -> Option<VersionRange> {
+        // Brokers serve the first APIs without a gap, and these are the busy ones.
+        if let Some((_, range)) = self.ranges.get(key as usize).filter(|(there, _)| *there == key as i16) {
+            return Some(*range);
+        }
         let at = self.ranges.binary_search_by_key(&(key as i16), |&(key, _)| key).ok()?;
         Some(self.ranges[at].1)
     }
@@ -100,6 +103,8 @@ pub(super) struct Node<C> {
     pub conn: Option<ConnId>,
     pub versions: Versions,
     pub in_flight: VecDeque<InFlight<C>>,
+    /// The soonest deadline of these, while there are any.
+    answer_by: Instant,
     pub last_attempt: Option<Instant>,
     pub last_used: Instant,
     pub setup_timeout: Nanos,
@@ -125,6 +130,7 @@ impl<C> Node<C> {
             conn: None,
             versions: Versions::default(),
             in_flight: VecDeque::new(),
+            answer_by: Instant::NEVER,
             last_attempt: None,
             last_used: Instant(0),
             setup_timeout: setup.after(0, rng),
@@ -182,7 +188,17 @@ impl<C> Node<C> {
 
     pub fn sent(&mut self, now: Instant, request: InFlight<C>) {
         self.last_used = now;
+        self.answer_by = request.deadline.or_sooner(self.in_flight.front().map(|_| self.answer_by));
         self.in_flight.push_back(request);
+    }
+
+    /// Takes the oldest request out of flight.
+    #[inline]
+    pub fn answered(&mut self) -> Option<InFlight<C>> {
+        if self.in_flight.len() > 1 {
+            self.answer_by = self.in_flight.range(1..).map(|request| request.deadline).min()?;
+        }
+        self.in_flight.pop_front()
     }
 
     pub fn disconnected(&mut self, now: Instant, rng: &mut Rng) {
@@ -214,28 +230,40 @@ impl<C> Node<C> {
         self.conn.is_some() && self.in_flight.is_empty() && self.last_used + max_idle <= now
     }
 
-    pub fn deadline(&self, max_idle: Nanos) -> Option<Instant> {
-        sooner(self.throttled_until, self.deadline_with(max_idle, |_| true))
+    /// Whether a timer has nothing to do here.
+    #[inline]
+    pub fn is_calm(&self, now: Instant, max_idle: Nanos) -> bool {
+        !self.wanted && self.state != State::Connecting && self.deadline(max_idle) > now
+    }
+
+    /// When something happens here without an input.
+    #[inline]
+    pub fn deadline(&self, max_idle: Nanos) -> Instant {
+        self.deadline_with(max_idle, self.answer_by)
     }
 
     /// Without the deadlines of the owner's requests.
-    pub fn deadline_of_connection(&self, max_idle: Nanos) -> Option<Instant> {
-        let own = self.deadline_with(max_idle, |kind| !matches!(kind, Kind::Call(_)));
-        sooner(self.throttled_until, own)
+    pub fn deadline_of_connection(&self, max_idle: Nanos) -> Instant {
+        let own = self.in_flight.iter().filter(|request| !matches!(request.kind, Kind::Call(_)));
+        self.deadline_with(max_idle, own.map(|request| request.deadline).fold(Instant::NEVER, Instant::min))
     }
 
-    fn deadline_with(&self, max_idle: Nanos, counts: impl Fn(&Kind<C>) -> bool) -> Option<Instant> {
-        match self.state {
-            State::Disconnected if self.wanted => self.reconnect_at(),
-            State::Disconnected => None,
-            State::Connecting => self.setup_deadline(),
-            State::CheckingVersions | State::Ready if self.in_flight.is_empty() => {
-                Some(self.last_used + max_idle)
-            }
-            State::CheckingVersions | State::Ready => {
-                let counted = self.in_flight.iter().filter(|request| counts(&request.kind));
-                counted.map(|request| request.deadline).min()
-            }
+    #[inline(always)]
+    fn deadline_with(&self, max_idle: Nanos, answer_by: Instant) -> Instant {
+        let own = match self.state {
+            State::CheckingVersions | State::Ready if self.in_flight.is_empty() => self.last_used + max_idle,
+            State::CheckingVersions | State::Ready => answer_by,
+            State::Disconnected | State::Connecting => self.deadline_unconnected().unwrap_or(Instant::NEVER),
+        };
+        own.or_sooner(self.throttled_until)
+    }
+
+    #[inline(never)]
+    fn deadline_unconnected(&self) -> Option<Instant> {
+        if self.state == State::Connecting {
+            self.setup_deadline()
+        } else {
+            self.reconnect_at().filter(|_| self.wanted)
         }
     }
 }

@@ -36,11 +36,18 @@ fn as_metadata<'a>(response: &'a DescribeClusterResponse<'_>) -> MetadataRespons
 
 impl<C> NetworkClient<C> {
     /// Sends a metadata request if one is due and can be sent. To be called after the owner took what ended.
+    #[inline]
     pub fn maybe_update_metadata(&mut self, now: Instant, out: &mut Outputs) {
         self.metadata_waits = false;
         if self.metadata.next_update().is_none_or(|due| due > now) {
             return;
         }
+        self.update_metadata(now, out);
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn update_metadata(&mut self, now: Instant, out: &mut Outputs) {
         self.metadata.trying(now);
         if self.settings.rebootstrap && self.metadata.rebootstrap_at().is_some_and(|at| at <= now) {
             self.rebootstrap(out);
@@ -135,6 +142,8 @@ impl<C> NetworkClient<C> {
         self.take_nodes();
     }
 
+    #[cold]
+    #[inline(never)]
     pub(super) fn metadata_answered(
         &mut self,
         now: Instant,

@@ -48,14 +48,24 @@ fn waits_since(key: ApiKey) -> Option<i16> {
 
 /// The time to wait that a response tells, if its client heeds it. What cannot be read tells none: who reads the
 /// response finds that out.
+#[inline]
 pub(super) fn throttle_time(frame: &Rope, key: ApiKey, version: i16) -> Option<Nanos> {
+    match (key, frame.head()) {
+        // The time follows the correlation id, or the number of tagged fields if there is one.
+        (ApiKey::Fetch, [_, _, _, _, 0, 0, 0, 0, 0, ..]) => None,
+        (ApiKey::Produce, _) if ends_without_throttle(frame) => None,
+        _ => decoded_throttle_time(frame, key, version),
+    }
+}
+
+#[inline(never)]
+fn decoded_throttle_time(frame: &Rope, key: ApiKey, version: i16) -> Option<Nanos> {
     if version < waits_since(key)? {
         return None;
     }
     let mut reader = Reader::new(frame);
     ResponseHeader::decode(&mut reader, key, version).ok()?;
     let ms = match key {
-        ApiKey::Produce if ends_without_throttle(frame) => return None,
         ApiKey::Produce => ProduceResponse::decode(&mut reader, version).ok()?.throttle_time_ms,
         ApiKey::ApiVersions => ApiVersionsResponse::decode(&mut reader, version).ok()?.throttle_time_ms,
         // After the error code. All others begin with it.

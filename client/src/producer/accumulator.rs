@@ -11,7 +11,9 @@
 mod append;
 mod numbering;
 
+use alloc::boxed::Box;
 use alloc::collections::VecDeque;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use smallvec::SmallVec;
@@ -20,13 +22,13 @@ use wire::drive::{Instant, Nanos};
 use wire::sorted::{SortedMap, SortedSet};
 use wire::{Codecs, Rope};
 
-use super::batch::{Codec, ProducerBatch, Ratio};
+use super::batch::{Codec, ProducerBatch, Queue, Ratio};
 use super::partitioner::Sticky;
 use super::sequences::{Identity, Sequences};
 use crate::Rng;
 use crate::backoff::Backoff;
 use crate::config::ProducerConfig;
-use crate::event::TopicPartition;
+use crate::event::{Made, TopicPartition};
 use crate::metadata::{Metadata, TopicIndex};
 use crate::mutant::{Mutant, Mutants};
 
@@ -38,8 +40,8 @@ pub(super) struct SlotIndex(u32);
 pub(super) struct Slot {
     pub topic: TopicIndex,
     pub partition: TopicPartition,
-    queue: VecDeque<ProducerBatch>,
-    in_flight: Vec<ProducerBatch>,
+    queue: Queue,
+    in_flight: Queue,
     sequences: Sequences,
     /// With one request in flight, a partition's next batch waits for the one before it.
     muted: bool,
@@ -83,7 +85,11 @@ pub(super) struct Exhausted {
 #[derive(Clone, Debug)]
 pub(super) struct Drained {
     pub slot: SlotIndex,
+    pub partition: i32,
     pub id: u64,
+    /// 1 for the first.
+    pub attempt: u32,
+    pub made: Arc<[Made]>,
     pub records: Rope,
 }
 
@@ -179,6 +185,11 @@ impl Accumulator {
         !self.leaderless.is_empty()
     }
 
+    /// Whether no batch was given up whose fate is unknown.
+    pub fn is_resolved(&self) -> bool {
+        self.unresolved.is_empty()
+    }
+
     // --- where and when
 
     /// Puts a slot where its leader and its queue say.
@@ -206,10 +217,15 @@ impl Accumulator {
     }
 
     /// Takes leaders over that changed.
+    #[inline]
     pub fn sync_leaders(&mut self, metadata: &Metadata) {
-        if self.metadata_version == metadata.version() {
-            return;
+        if self.metadata_version != metadata.version() {
+            self.place_all(metadata);
         }
+    }
+
+    #[cold]
+    fn place_all(&mut self, metadata: &Metadata) {
         self.metadata_version = metadata.version();
         let mut queued: Vec<SlotIndex> = self.leaderless.iter().copied().collect();
         queued.extend(self.nodes.values().flat_map(|node| node.slots.iter().copied()));
@@ -230,7 +246,15 @@ impl Accumulator {
         Some(sendable.max(slot.backs_off_until(first)))
     }
 
+    #[inline(always)]
     fn reschedule(&mut self, at: SlotIndex) {
+        let slot = self.slot(at);
+        if slot.ready_at.is_some() || !slot.queue.is_empty() {
+            self.reschedule_queued(at);
+        }
+    }
+
+    fn reschedule_queued(&mut self, at: SlotIndex) {
         let ready_at = self.readiness(at);
         let slot = &mut self.slots[at.0 as usize];
         if slot.ready_at == ready_at {
@@ -261,11 +285,14 @@ impl Accumulator {
         }
     }
 
+    /// Whether something may be due for some broker.
+    #[inline]
+    pub fn has_due(&self, now: Instant) -> bool {
+        !self.due_nodes.is_empty() || self.ready_at.first().is_some_and(|&(at, _)| at <= now)
+    }
+
     /// The brokers for which something is due.
     pub fn due_nodes(&mut self, now: Instant) -> SmallVec<[i32; 8]> {
-        if self.due_nodes.is_empty() && self.ready_at.first().is_none_or(|&(at, _)| at > now) {
-            return SmallVec::new();
-        }
         while let Some(&(ready_at, at)) = self.ready_at.first() {
             if ready_at > now {
                 break;
@@ -280,10 +307,11 @@ impl Accumulator {
         // What was due for a broker may have gone to another since.
         let nodes = &self.nodes;
         self.due_nodes.retain(|node| nodes.get(node).is_some_and(|queue| !queue.slots.is_empty()));
-        self.due_nodes.iter().copied().collect()
+        SmallVec::from_slice(self.due_nodes.iter().as_slice())
     }
 
     /// When something will be due, or expires.
+    #[inline]
     pub fn deadline(&self) -> Option<Instant> {
         let ready = self.ready_at.first().map(|&(at, _)| at);
         let expires = self.expiry.front().map(|&(created, _, _)| created + self.delivery_timeout);
@@ -303,10 +331,12 @@ impl Accumulator {
         self.due_nodes.remove(&node);
         let Some(queue) = self.nodes.get_mut(&node) else { return Ok(Vec::new()) };
         queue.due_since = None;
-        let from = queue.from.unwrap_or(SlotIndex(0));
-        let mut order: SmallVec<[SlotIndex; 8]> = queue.slots.range(from..).copied().collect();
-        order.extend(queue.slots.range(..from).copied());
-        let mut drained = Vec::new();
+        let mut order: SmallVec<[SlotIndex; 8]> = SmallVec::from_slice(queue.slots.iter().as_slice());
+        if let Some(from) = queue.from {
+            let before = order.partition_point(|at| *at < from);
+            order.rotate_left(before);
+        }
+        let mut drained = Vec::with_capacity(order.len());
         let mut size = 0;
         for &at in &order {
             let ratio = self.ratio(self.slot(at).topic);
@@ -333,15 +363,22 @@ impl Accumulator {
             (slot.last_size, slot.last_count) = (records.len(), batch.count());
             slot.muted = self.keeps_order;
             let (plain, compressed) = batch.plain_and_compressed();
-            drained.push(Drained { slot: at, id: batch.id, records });
+            drained.push(Drained {
+                slot: at,
+                partition: slot.partition.partition,
+                id: batch.id,
+                attempt: batch.attempts + 1,
+                made: batch.made(),
+                records,
+            });
             let topic = slot.topic;
-            slot.in_flight.push(batch);
+            slot.in_flight.push_back(batch);
             if newly && self.codec.compression != wire::Compression::None {
                 let ratio = self.topic(topic).ratio.get_or_insert(Ratio::START);
                 ratio.observe(compressed, plain);
             }
         }
-        for at in order {
+        for &at in &order {
             self.settle(at);
         }
         Ok(drained)
@@ -361,17 +398,18 @@ impl Accumulator {
 
     // --- outcomes
 
-    /// A batch that is in flight.
-    pub fn in_flight(&self, at: SlotIndex, id: u64) -> Option<&ProducerBatch> {
-        self.slot(at).in_flight.iter().find(|batch| batch.id == id)
-    }
-
     /// Takes a batch out of flight, with its answer or without. `None`: it expired before.
-    pub fn land(&mut self, at: SlotIndex, id: u64) -> Option<ProducerBatch> {
+    pub fn land(&mut self, at: SlotIndex, id: u64) -> Option<Box<ProducerBatch>> {
         let slot = &mut self.slots[at.0 as usize];
         slot.muted = false;
-        let found = slot.in_flight.iter().position(|batch| batch.id == id);
-        let batch = found.map(|found| slot.in_flight.remove(found));
+        let batch = match slot.in_flight.front() {
+            Some(oldest) if oldest.id == id => slot.in_flight.pop_front(),
+            _ => slot
+                .in_flight
+                .iter()
+                .position(|batch| batch.id == id)
+                .and_then(|found| slot.in_flight.remove(found)),
+        };
         self.reschedule(at);
         batch
     }
@@ -381,7 +419,7 @@ impl Accumulator {
         &mut self,
         now: Instant,
         at: SlotIndex,
-        mut batch: ProducerBatch,
+        mut batch: Box<ProducerBatch>,
         metadata: &Metadata,
         rng: &mut Rng,
     ) {
@@ -396,7 +434,7 @@ impl Accumulator {
     pub fn split(
         &mut self,
         at: SlotIndex,
-        batch: ProducerBatch,
+        batch: Box<ProducerBatch>,
         metadata: &Metadata,
         codecs: &dyn Codecs,
     ) -> Result<(), BatchError> {
@@ -431,11 +469,19 @@ impl Accumulator {
 
     fn is_incomplete(&self, at: SlotIndex, id: u64) -> bool {
         let slot = self.slot(at);
-        slot.queue.iter().chain(&slot.in_flight).any(|batch| batch.id == id)
+        [&slot.in_flight, &slot.queue].iter().any(|batches| (0..batches.len()).any(|at| batches[at].id == id))
+    }
+
+    /// Whether a delivery time-out may have passed.
+    #[inline]
+    pub fn has_expired(&self, now: Instant) -> bool {
+        self.expiry.front().is_some_and(|&(created, _, _)| created + self.delivery_timeout <= now)
     }
 
     /// Takes a batch whose delivery time-out has passed, waiting or in flight.
-    pub fn expire(&mut self, now: Instant) -> Option<(SlotIndex, ProducerBatch)> {
+    #[cold]
+    #[inline(never)]
+    pub fn expire(&mut self, now: Instant) -> Option<(SlotIndex, Box<ProducerBatch>)> {
         loop {
             let &(created, at, id) = self.expiry.front()?;
             if created + self.delivery_timeout > now {
@@ -449,7 +495,7 @@ impl Accumulator {
                 return Some((at, batch));
             }
             if let Some(found) = slot.in_flight.iter().position(|batch| batch.id == id) {
-                let mut batch = slot.in_flight.remove(found);
+                let mut batch = slot.in_flight.remove(found).expect("just found");
                 // Its answer may still come, or never.
                 batch.maybe_appended = true;
                 self.reschedule(at);
@@ -464,7 +510,7 @@ impl Accumulator {
     }
 
     /// Takes any batch that has no outcome yet, those of one partition in their order.
-    pub fn take_any(&mut self) -> Option<(SlotIndex, ProducerBatch)> {
+    pub fn take_any(&mut self) -> Option<(SlotIndex, Box<ProducerBatch>)> {
         let at = self.slots.iter().position(|slot| !(slot.queue.is_empty() && slot.in_flight.is_empty()))?;
         let slot = &mut self.slots[at];
         let at = SlotIndex(at as u32);
@@ -473,7 +519,7 @@ impl Accumulator {
             self.settle(at);
             return Some((at, batch));
         }
-        let mut batch = slot.in_flight.remove(0);
+        let mut batch = slot.in_flight.pop_front().expect("just seen");
         batch.maybe_appended = true;
         self.reschedule(at);
         Some((at, batch))
@@ -485,7 +531,7 @@ impl Accumulator {
     }
 
     /// Takes a batch that was never sent.
-    pub fn take_unsent(&mut self) -> Option<(SlotIndex, ProducerBatch)> {
+    pub fn take_unsent(&mut self) -> Option<(SlotIndex, Box<ProducerBatch>)> {
         let mut slots = self.slots.iter().enumerate();
         let (at, found) = slots.find_map(|(at, slot)| Some((at, slot.first_unsent()?)))?;
         let batch = self.slots[at].queue.remove(found).expect("just found");
@@ -495,6 +541,7 @@ impl Accumulator {
     }
 
     /// What must hold between inputs.
+    #[inline]
     pub fn check_invariants(&self) {
         assert!(self.memory_used <= self.buffer_memory || self.incomplete > 0);
         assert!(self.incomplete > 0 || self.memory_used == 0, "memory is freed with the last batch");

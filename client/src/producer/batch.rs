@@ -1,5 +1,7 @@
 //! A producer's batch, from its first record to its outcome (`ProducerBatch.java`).
 
+use alloc::boxed::Box;
+use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
@@ -112,9 +114,13 @@ pub(super) struct ProducerBatch {
     plain: usize,
 }
 
+/// Batches in boxes: each is moved a dozen times on its way, and is large.
+pub(super) type Queue = VecDeque<Box<ProducerBatch>>;
+
 impl ProducerBatch {
-    pub fn new(id: u64, now: Instant, limit: usize, capacity: usize, records: usize) -> ProducerBatch {
-        ProducerBatch {
+    #[inline(always)]
+    pub fn new(id: u64, now: Instant, limit: usize, capacity: usize, records: usize) -> Box<ProducerBatch> {
+        Box::new(ProducerBatch {
             id,
             created: now,
             last_attempt: now,
@@ -133,7 +139,7 @@ impl ProducerBatch {
             sealed: false,
             limit,
             plain: 0,
-        }
+        })
     }
 
     /// Appends a record if there is room; else the batch is sealed. The bytes that it added.
@@ -146,12 +152,28 @@ impl ProducerBatch {
         let before = estimated(builder, codec, ratio);
         let fits =
             |builder: &BatchBuilder, added| builder.is_empty() || before < limit && before + added <= limit;
-        if !builder.append_if(record.timestamp, record.key, record.value, record.headers, fits) {
+        if let (true, Some(value), []) = (builder.is_empty(), record.value, record.headers) {
+            builder.append_plain(record.timestamp, record.key, value);
+        } else if !builder.append_if(record.timestamp, record.key, record.value, record.headers, fits) {
             self.sealed = true;
             return None;
         }
         made.push(record.made);
         Some(estimated(builder, codec, ratio).saturating_sub(if made.len() == 1 { 0 } else { before }))
+    }
+
+    /// Appends a record of at most `most` bytes and without headers, if the batch is not compressed and has room for more
+    /// than that. The bytes that it added.
+    #[inline(always)]
+    pub fn append_with_room(&mut self, codec: Codec, record: &NewRecord<'_>, most: usize) -> Option<usize> {
+        let Body::Open { builder, made } = &mut self.body else { return None };
+        let before = builder.len();
+        if self.sealed || codec.compression != Compression::None || before + most >= self.limit {
+            return None;
+        }
+        builder.append_plain(record.timestamp, record.key, record.value?);
+        made.push(record.made);
+        Some(builder.len() - before)
     }
 
     /// Whether it takes no further record.
@@ -198,7 +220,7 @@ impl ProducerBatch {
     /// The record bytes, made on the first call, and stamped anew when the stamp has changed since.
     pub fn close(&mut self, codec: Codec, codecs: &dyn Codecs) -> Result<Rope, BatchError> {
         if let Body::Open { builder, made } = &mut self.body {
-            let builder = core::mem::take(builder);
+            let builder = builder.take();
             self.plain = builder.len();
             let options = BatchOptions {
                 compression: codec.compression,
@@ -247,13 +269,13 @@ impl ProducerBatch {
         batch_size: usize,
         codec: Codec,
         codecs: &dyn Codecs,
-    ) -> Result<Vec<ProducerBatch>, BatchError> {
+    ) -> Result<Queue, BatchError> {
         let Body::Closed { records, made, .. } = &self.body else {
             unreachable!("only what was sent is split")
         };
         let batch_size = if self.is_part { records.len() / 2 } else { batch_size };
         let records = Batch::parse(records)?.records(codecs, self.plain)?;
-        let mut parts: Vec<ProducerBatch> = Vec::new();
+        let mut parts: Queue = Queue::new();
         for (record, &made) in records.iter().zip(made.iter()) {
             let record = record?;
             let headers: SmallVec<[_; 4]> = record.headers.collect();
@@ -267,7 +289,7 @@ impl ProducerBatch {
                 made,
             };
             // Whatever the compression, the parts must be small enough without it.
-            let fits = parts.last_mut().and_then(|part| part.try_append(codec, Ratio::START, &new));
+            let fits = parts.back_mut().and_then(|part| part.try_append(codec, Ratio::START, &new));
             if fits.is_none() {
                 let limit = batch_size.max(new.size_upper_bound());
                 let mut part = ProducerBatch::new(*next_id, self.created, limit, limit, 0);
@@ -275,7 +297,7 @@ impl ProducerBatch {
                 part.maybe_appended = self.maybe_appended;
                 part.is_part = true;
                 part.try_append(codec, Ratio::START, &new);
-                parts.push(part);
+                parts.push_back(part);
             }
         }
         // Its numbers are given: a part that took another record would have one too many.
@@ -327,11 +349,11 @@ mod tests {
         };
         // The broker takes less than batch.size: the first attempt changes nothing.
         let mut parts = split(&mut batch);
-        assert_eq!(parts.iter().map(ProducerBatch::count).collect::<Vec<_>>(), [8]);
+        assert_eq!(parts.iter().map(|part| part.count()).collect::<Vec<_>>(), [8]);
         parts = split(&mut parts[0]);
-        assert_eq!(parts.iter().map(ProducerBatch::count).collect::<Vec<_>>(), [3, 3, 2]);
+        assert_eq!(parts.iter().map(|part| part.count()).collect::<Vec<_>>(), [3, 3, 2]);
         parts = split(&mut parts[0]);
-        assert_eq!(parts.iter().map(ProducerBatch::count).collect::<Vec<_>>(), [1, 1, 1]);
+        assert_eq!(parts.iter().map(|part| part.count()).collect::<Vec<_>>(), [1, 1, 1]);
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 use alloc::vec::Vec;
 
+use smallvec::SmallVec;
 use wire::direct::{self, produce};
 use wire::drive::Instant;
 use wire::{Codecs, Rope, Uuid};
@@ -30,13 +31,14 @@ impl Producer {
         timeout_ms: i32,
         drained: Vec<Drained>,
     ) -> impl FnOnce(i32, &str) -> Rope + use<> {
-        let part = |part: Drained| produce::Part {
-            index: self.accumulator.slot(part.slot).partition.partition,
-            records: part.records,
-        };
-        let parts = drained.into_iter().map(part).collect();
-        let request = produce::Request { acks: self.config.acks.code(), timeout_ms, topic_id, parts };
-        |correlation, client_id| produce::request(correlation, client_id, request).expect("it was looked at")
+        let acks = self.config.acks.code();
+        move |correlation, client_id| {
+            let mut request = produce::Request { acks, timeout_ms, topic_id, parts: SmallVec::new() };
+            for Drained { partition: index, records, .. } in drained {
+                request.parts.push(produce::Part { index, records });
+            }
+            produce::request(correlation, client_id, &mut request).expect("it was looked at")
+        }
     }
 
     /// Takes an answer that has the usual form; gives the call back if it has not.

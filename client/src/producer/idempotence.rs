@@ -73,15 +73,30 @@ impl Idempotence {
         let text = "Cannot execute transactional method because we are in an error state";
         Some(ClientError::kafka(text).caused_by(fatal))
     }
+
+    /// Whether there is an [`error`](Idempotence::error).
+    pub fn has_failed(&self) -> bool {
+        self.fatal.is_some()
+    }
 }
 
 impl Producer {
     /// Does what the answers and expiries since the last call ask for, and gets an id if there is none. Whether
     /// anything can be sent at all.
+    #[inline]
     pub(super) fn settle_identity(&mut self, now: Instant, out: &mut Outputs) -> bool {
-        if !self.idempotence.enabled {
+        let Idempotence { enabled, fatal, identity, renumber, .. } = &self.idempotence;
+        if !enabled
+            || identity.is_some() && fatal.is_none() && renumber.is_empty() && self.accumulator.is_resolved()
+        {
             return true;
         }
+        self.renew_identity(now, out)
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn renew_identity(&mut self, now: Instant, out: &mut Outputs) -> bool {
         while let Some((slot, gap)) = self.accumulator.next_resolved() {
             if gap {
                 self.begins_anew(slot);
@@ -146,6 +161,8 @@ impl Producer {
     }
 
     /// InitProducerId was answered, or not.
+    #[cold]
+    #[inline(never)]
     pub(super) fn identity_done(&mut self, now: Instant, done: &Done<SenderCall>, out: &mut Outputs) {
         self.idempotence.asked = false;
         let answer = match &done.outcome {

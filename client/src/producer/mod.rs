@@ -32,7 +32,7 @@ use alloc::vec::Vec;
 
 use smallvec::SmallVec;
 use wire::Codecs;
-use wire::batch::BatchBuilder;
+use wire::batch::{BatchBuilder, HEADER_LEN};
 use wire::drive::{Endpoint, Instant, Now};
 use wire::error::ErrorCode;
 
@@ -43,7 +43,7 @@ use crate::error::ClientError;
 use crate::event::{ClientEvent, Fate, Made};
 use crate::io::{Input, Outputs};
 use crate::metadata::{Topic, TopicIndex};
-use crate::net::{NetworkClient, sooner};
+use crate::net::NetworkClient;
 use accumulator::{Accumulator, SlotIndex};
 use idempotence::Idempotence;
 pub use transaction::TransactionState;
@@ -98,7 +98,7 @@ pub struct SendResult {
 }
 
 /// A Produce request that is in flight: its batches.
-type ProduceCall = SmallVec<[(SlotIndex, u64); 4]>;
+type ProduceCall = SmallVec<[(SlotIndex, u64); 2]>;
 
 /// A request that is in flight.
 #[derive(Clone, Debug)]
@@ -172,7 +172,12 @@ impl Producer {
 
     /// Takes an input and what ended by it.
     pub fn handle(&mut self, now: Now, input: &Input, codecs: &dyn Codecs, out: &mut Outputs) {
-        self.net.handle(now.mono, input, out);
+        self.take(now, input.clone(), codecs, out);
+    }
+
+    /// The same for an input that nobody else needs.
+    pub fn take(&mut self, now: Now, input: Input, codecs: &dyn Codecs, out: &mut Outputs) {
+        self.net.take(now.mono, input, out);
         while let Some(done) = self.net.next_done() {
             self.request_done(now.mono, done, codecs, out);
         }
@@ -185,12 +190,17 @@ impl Producer {
     }
 
     /// When the producer wants [`Input::Timer`].
+    #[inline]
     pub fn next_deadline(&self) -> Option<Instant> {
         let blocked = self.blocked_since.map(|since| since + self.config.max_block);
         let transactions = self.transactions.as_ref().and_then(Transactions::deadline);
-        let sends = sooner(self.idempotence.deadline(), self.accumulator.deadline());
-        let sends = sooner(transactions, sends);
-        sooner(blocked, sooner(sends, self.net.next_deadline()))
+        Instant::soonest([
+            blocked,
+            transactions,
+            self.idempotence.deadline(),
+            self.accumulator.deadline(),
+            self.net.next_deadline(),
+        ])
     }
 
     /// The batches that have no outcome yet.
@@ -221,7 +231,37 @@ impl Producer {
     }
 
     /// Hands a record over.
+    #[inline(always)]
     pub fn send(
+        &mut self,
+        now: Now,
+        topic: TopicIndex,
+        record: &NewRecord<'_>,
+        out: &mut Outputs,
+    ) -> Result<i32, SendError> {
+        match self.send_as_usual(topic, record) {
+            Some(partition) => Ok(partition),
+            None => self.send_any(now, topic, record, out),
+        }
+    }
+
+    /// Most records are far from every limit and join a batch that is open. `None`: this one is not, and nothing was done.
+    #[inline(always)]
+    fn send_as_usual(&mut self, topic: TopicIndex, record: &NewRecord<'_>) -> Option<i32> {
+        let len = |bytes: Option<&[u8]>| bytes.map_or(0, <[u8]>::len);
+        let most = HEADER_LEN + BatchBuilder::RECORD_OVERHEAD + len(record.key) + len(record.value);
+        let partitions = partition_count(self.net.metadata.topic(topic));
+        let is_usual = self.transactions.is_none()
+            && !self.idempotence.has_failed()
+            && self.blocked_since.is_none()
+            && record.headers.is_empty()
+            && partitions > 0
+            && most <= self.config.max_request_size;
+        if is_usual { self.accumulator.append_to_open(topic, partitions, record, most) } else { None }
+    }
+
+    #[inline(never)]
+    fn send_any(
         &mut self,
         now: Now,
         topic: TopicIndex,
@@ -288,6 +328,8 @@ impl Producer {
     }
 
     /// `send` blocks, or has blocked for too long.
+    #[cold]
+    #[inline(never)]
     fn block(
         &mut self,
         now: Instant,
@@ -322,6 +364,8 @@ impl Producer {
         self.record_fails(topic, record, ClientError::timeout(text), out)
     }
 
+    #[cold]
+    #[inline(never)]
     fn too_large(&self, size: usize) -> ClientError {
         let (limit, name) = if size > self.config.max_request_size {
             (self.config.max_request_size as u64, "max.request.size")
@@ -343,6 +387,8 @@ impl Producer {
     }
 
     /// A record fails before it is in a batch, and with it the transaction that it belongs to.
+    #[cold]
+    #[inline(never)]
     fn record_fails(
         &mut self,
         topic: TopicIndex,
@@ -357,6 +403,8 @@ impl Producer {
     }
 
     /// A record is not taken.
+    #[cold]
+    #[inline(never)]
     fn refuse(
         &mut self,
         topic: TopicIndex,

@@ -66,6 +66,18 @@ impl Sticky {
         }
     }
 
+    /// The partition, if so many more bytes in a batch that is not full are no reason to move on.
+    #[inline]
+    pub fn stays_for(&self, bytes: usize, batch_size: usize) -> Option<i32> {
+        self.current.filter(|_| (self.produced + bytes) / 2 < batch_size)
+    }
+
+    /// Counts bytes for which it [stays](Sticky::stays_for).
+    #[inline]
+    pub fn count(&mut self, bytes: usize) {
+        self.produced += bytes;
+    }
+
     /// Counts bytes, and moves on when there were enough: with `batch.size` if every batch of the partition is full
     /// (else a half-filled batch would be left behind), with twice that in any case. Whether it moved.
     pub fn produced(
@@ -85,6 +97,8 @@ impl Sticky {
         moves
     }
 
+    #[cold]
+    #[inline(never)]
     fn move_on(&mut self, adaptive: bool, loads: impl Fn() -> Vec<Load>, rng: &mut Rng) -> i32 {
         let partition = choose(&loads(), adaptive, rng);
         *self = Sticky { current: Some(partition), produced: 0 };

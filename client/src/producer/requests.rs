@@ -42,6 +42,7 @@ const LAST_BEFORE_VERSION_2: i16 = 4;
 
 impl Producer {
     /// Sends what the operation under way needs next.
+    #[inline(never)]
     pub(super) fn drive_transactions(&mut self, now: Instant, out: &mut Outputs) {
         if self.drive_joins(now, out) {
             return self.expire_operation(now);
@@ -248,6 +249,7 @@ impl Producer {
 
     // --- answers
 
+    #[inline(never)]
     pub(super) fn transaction_done(
         &mut self,
         now: Instant,

@@ -1,6 +1,7 @@
 //! Produce requests: sending what is due, and what their answers mean (`Sender.java`).
 
 use alloc::borrow::Cow;
+use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -56,31 +57,33 @@ impl Producer {
         }
         while self.settle_identity(now, out) {
             self.fail_unsent(out);
-            self.send_what_is_due(now, codecs, out);
-            while let Some((slot, batch)) = self.accumulator.expire(now) {
+            while self.accumulator.has_due(now) && self.send_what_is_due(now, codecs, out) {}
+            while self.accumulator.has_expired(now)
+                && let Some((slot, batch)) = self.accumulator.expire(now)
+            {
                 self.expired(now, slot, batch, out);
             }
             if !self.must_settle() && !self.must_fail_unsent() {
                 break;
             }
         }
-        self.drive_transactions(now, out);
+        if self.transactions.is_some() {
+            self.drive_transactions(now, out);
+        }
         self.net.maybe_update_metadata(now, out);
     }
 
-    fn send_what_is_due(&mut self, now: Instant, codecs: &dyn Codecs, out: &mut Outputs) {
-        loop {
-            let mut sent = false;
-            for node in self.accumulator.due_nodes(now) {
-                if self.net.ready(now, node, out).is_ok() {
-                    self.send_to(now, node, codecs, out);
-                    sent = true;
-                }
-            }
-            if !sent {
-                break;
+    /// Sends one request to each broker for which something is due. Whether any of them was ready.
+    #[inline(never)]
+    fn send_what_is_due(&mut self, now: Instant, codecs: &dyn Codecs, out: &mut Outputs) -> bool {
+        let mut sent = false;
+        for &node in &self.accumulator.due_nodes(now) {
+            if self.net.ready(now, node, out).is_ok() {
+                self.send_to(now, node, codecs, out);
+                sent = true;
             }
         }
+        sent
     }
 
     fn send_to(&mut self, now: Instant, node: i32, codecs: &dyn Codecs, out: &mut Outputs) {
@@ -100,14 +103,14 @@ impl Producer {
             }
             return;
         };
-        let call: ProduceCall = drained.iter().map(|part| (part.slot, part.id)).collect();
-        for &(slot, id) in &call {
-            let batch = self.accumulator.in_flight(slot, id).expect("just drained");
+        let mut call = ProduceCall::new();
+        for part in &drained {
+            call.push((part.slot, part.id));
             out.event(|| ClientEvent::BatchSent {
-                partition: self.accumulator.slot(slot).partition.clone(),
+                partition: self.accumulator.slot(part.slot).partition.clone(),
                 node,
-                attempt: batch.attempts + 1,
-                records: batch.made(),
+                attempt: part.attempt,
+                records: part.made.clone(),
             });
         }
         let (acks, call) = (self.config.acks, SenderCall::Produce(call));
@@ -144,6 +147,7 @@ impl Producer {
         self.net.version(node, ApiKey::Produce, latest)
     }
 
+    #[inline(never)]
     fn topic_data(&self, drained: Vec<Drained>, version: i16) -> Vec<TopicProduceData<'static>> {
         let mut topics: Vec<TopicProduceData<'static>> = Vec::with_capacity(1);
         let mut indices = Vec::with_capacity(1);
@@ -216,6 +220,7 @@ impl Producer {
         }
     }
 
+    #[inline(never)]
     fn answered(
         &mut self,
         now: Instant,
@@ -308,6 +313,8 @@ impl Producer {
     }
 
     /// Errors that say that the metadata is stale; some name the new leader (KIP-951).
+    #[cold]
+    #[inline(never)]
     fn refresh_metadata(&mut self, slot: SlotIndex, answer: &Answer<'_>) {
         if !answer.error.refreshes_metadata() {
             return;
@@ -336,7 +343,9 @@ impl Producer {
         }
     }
 
-    fn expired(&mut self, now: Instant, slot: SlotIndex, batch: ProducerBatch, out: &mut Outputs) {
+    #[cold]
+    #[inline(never)]
+    fn expired(&mut self, now: Instant, slot: SlotIndex, batch: Box<ProducerBatch>, out: &mut Outputs) {
         let text = format!(
             "Expiring {} record(s) for {}:{} ms has passed since batch creation. The request has not been sent, or no \
              server response has been received yet.",
@@ -351,6 +360,8 @@ impl Producer {
         self.give_up(slot, &batch, &error, out);
     }
 
+    #[cold]
+    #[inline(never)]
     fn give_up(&mut self, slot: SlotIndex, batch: &ProducerBatch, error: &ClientError, out: &mut Outputs) {
         self.accumulator.given_up(slot, batch);
         self.forget_batch(slot, batch, error, out);

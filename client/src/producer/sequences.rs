@@ -103,7 +103,7 @@ mod tests {
         for _ in 0..2 {
             batch.try_append(codec, super::super::batch::Ratio::START, &record);
         }
-        batch
+        *batch
     }
 
     #[test]

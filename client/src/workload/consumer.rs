@@ -147,7 +147,7 @@ impl ConsumerClient {
             Input::Stop => self.stop_asked = true,
             _ => {}
         }
-        self.consumer.handle(now, &input, out);
+        self.consumer.take(now, input, out);
         loop {
             if self.started && !self.closing {
                 self.assign_topics();

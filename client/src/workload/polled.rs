@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use wire::batch::Record;
 use wire::drive::{Instant, Nanos};
+use wire::same_name;
 
 use super::Names;
 use crate::event::{ClientEvent, MessageId, Polled, PolledRecord, TopicPartition};
@@ -13,20 +14,41 @@ use crate::io::Outputs;
 
 /// Fills what is missing to the wanted size.
 const PADDING: u8 = b' ';
+/// A consumer that keeps up seldom gets more records of a partition at once.
+const USUAL_POLL: usize = 16;
 
-/// Writes the value of a message: `NAME-N`, padded.
-pub(super) fn write_value(out: &mut Vec<u8>, name: &str, number: u64, size: usize) {
-    out.clear();
-    out.extend_from_slice(name.as_bytes());
-    out.push(b'-');
-    push_decimal(out, number);
-    if out.len() < size {
-        out.resize(size, PADDING);
+/// The key or the value of a producer's latest message: `kN` or `NAME-N`, padded. The next one mostly differs in one digit.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Numbered {
+    bytes: Vec<u8>,
+    number: u64,
+    last_digit: usize,
+}
+
+impl Numbered {
+    /// That of a number. Prefix and size are the same in each call.
+    #[inline]
+    pub fn of(&mut self, prefix: [&str; 2], number: u64, size: usize) -> &[u8] {
+        match self.bytes.get_mut(self.last_digit) {
+            Some(digit @ ..b'9') if number == self.number + 1 => *digit += 1,
+            _ => self.write(prefix, number, size),
+        }
+        self.number = number;
+        &self.bytes
+    }
+
+    #[inline(never)]
+    fn write(&mut self, prefix: [&str; 2], number: u64, size: usize) {
+        self.bytes.clear();
+        prefix.iter().for_each(|part| self.bytes.extend_from_slice(part.as_bytes()));
+        push_decimal(&mut self.bytes, number);
+        self.last_digit = self.bytes.len() - 1;
+        self.bytes.resize(size.max(self.bytes.len()), PADDING);
     }
 }
 
 /// Appends a number's digits.
-pub(super) fn push_decimal(out: &mut Vec<u8>, mut number: u64) {
+fn push_decimal(out: &mut Vec<u8>, mut number: u64) {
     let mut digits = [0; 20];
     let mut at = digits.len();
     loop {
@@ -41,33 +63,59 @@ pub(super) fn push_decimal(out: &mut Vec<u8>, mut number: u64) {
 }
 
 /// The message that a value is, if its form is `NAME-N` with one of the names.
+#[inline(always)]
 pub fn message_of(names: &Names, value: &[u8], likely: u32) -> Option<MessageId> {
-    let of = |client: u32| {
-        let name = names.0.get(client as usize)?;
-        let rest = value.strip_prefix(name.as_bytes())?.strip_prefix(b"-")?;
-        parse_number(rest).map(|number| MessageId { client, number })
-    };
     // Consumers mostly read one producer's messages, one after the other.
-    of(likely).or_else(|| (0..names.0.len() as u32).find_map(of))
-}
-
-fn parse_number(text: &[u8]) -> Option<u32> {
-    let mut number: u32 = 0;
-    let mut digits = 0;
-    for &byte in text {
-        if !byte.is_ascii_digit() {
-            break;
-        }
-        number = number.checked_mul(10)?.checked_add((byte - b'0') as u32)?;
-        digits += 1;
+    match names.0.get(likely as usize).and_then(|name| number_of(name, value)) {
+        Some(number) => Some(MessageId { client: likely, number }),
+        None => message_of_any(names, value),
     }
-    (digits > 0 && is_padding(&text[digits..])).then_some(number)
 }
 
-/// Compared in blocks, which takes many bytes at a time.
+#[inline(never)]
+fn message_of_any(names: &Names, value: &[u8]) -> Option<MessageId> {
+    (0..)
+        .zip(&*names.0)
+        .find_map(|(client, name)| Some(MessageId { client, number: number_of(name, value)? }))
+}
+
+/// The `N` of `NAME-N`.
+#[inline(always)]
+fn number_of(name: &str, value: &[u8]) -> Option<u32> {
+    let (begin, [b'-', text @ ..]) = value.split_at_checked(name.len())? else { return None };
+    let (number, digits) = text.first_chunk().and_then(short_number).or_else(|| any_number(text))?;
+    (same_name(begin, name.as_bytes()) && is_padding(&text[digits..])).then_some(number)
+}
+
+/// The number that a text begins with and how many digits it has, if they are fewer than eight: all at once, in a word.
+#[inline(always)]
+fn short_number(text: &[u8; 8]) -> Option<(u32, usize)> {
+    const EACH: u64 = u64::MAX / 0xff;
+    let values = u64::from_le_bytes(*text) ^ (EACH * b'0' as u64);
+    let above_nine = (values.wrapping_add(EACH * (0x80 - 10)) | values) & (EACH * 0x80);
+    let digits @ 1..8 = above_nine.trailing_zeros() / 8 else { return None };
+    // With zeros before them, neighbours are joined: to two digits, to four, to eight.
+    let ones = values << (64 - 8 * digits);
+    let twos = (ones.wrapping_mul(10 << 8 | 1) >> 8) & 0x00ff_00ff_00ff_00ff;
+    let fours = (twos.wrapping_mul(100 << 16 | 1) >> 16) & 0x0000_ffff_0000_ffff;
+    Some(((fours.wrapping_mul(10_000 << 32 | 1) >> 32) as u32, digits as usize))
+}
+
+#[inline(never)]
+fn any_number(text: &[u8]) -> Option<(u32, usize)> {
+    let digits = text.iter().take_while(|byte| byte.is_ascii_digit()).count();
+    let add = |number: u32, digit: &u8| number.checked_mul(10)?.checked_add(u32::from(digit - b'0'));
+    text[..digits].iter().try_fold(0, add).filter(|_| digits > 0).map(|number| (number, digits))
+}
+
+/// Compared in blocks, which takes many bytes at a time. The last one may overlap.
+#[inline(always)]
 fn is_padding(text: &[u8]) -> bool {
-    static BLOCK: [u8; 256] = [PADDING; 256];
-    text.chunks(BLOCK.len()).all(|chunk| *chunk == BLOCK[..chunk.len()])
+    const BLOCK: [u8; 32] = [PADDING; 32];
+    match text.last_chunk() {
+        Some(last) => *last == BLOCK && text.as_chunks().0.iter().all(|block| *block == BLOCK),
+        None => text.iter().all(|byte| *byte == PADDING),
+    }
 }
 
 /// Gathers what a poll returns into events.
@@ -85,12 +133,13 @@ impl Collector {
     }
 
     /// Takes a record. Those of one partition come together.
+    #[inline(always)]
     pub fn take(&mut self, partition: &TopicPartition, record: &Record<'_>) {
         let same = |last: &TopicPartition| {
             last.partition == partition.partition && Arc::ptr_eq(&last.topic, &partition.topic)
         };
         if !self.parts.last().is_some_and(|(last, _, _)| same(last)) {
-            self.parts.push((partition.clone(), Vec::new(), Vec::new()));
+            self.begin_part(partition);
         }
         let (_, records, foreign) = self.parts.last_mut().expect("just pushed");
         let value = record.value.unwrap_or_default();
@@ -99,12 +148,14 @@ impl Collector {
                 self.likely = message.client;
                 message
             }
-            None => {
-                foreign.push(Bytes::copy_from_slice(value));
-                MessageId { client: MessageId::FOREIGN, number: foreign.len() as u32 - 1 }
-            }
+            None => keep_foreign(foreign, value),
         };
         records.push(PolledRecord { offset: record.offset, message });
+    }
+
+    #[inline(never)]
+    fn begin_part(&mut self, partition: &TopicPartition) {
+        self.parts.push((partition.clone(), Vec::with_capacity(USUAL_POLL), Vec::new()));
     }
 
     /// Tells what the poll returned. When the application has processed all of it.
@@ -123,22 +174,55 @@ impl Collector {
     }
 }
 
+/// Keeps a value that no producer of the scenario has made.
+#[cold]
+fn keep_foreign(foreign: &mut Vec<Bytes>, value: &[u8]) -> MessageId {
+    foreign.push(Bytes::copy_from_slice(value));
+    MessageId { client: MessageId::FOREIGN, number: foreign.len() as u32 - 1 }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use alloc::vec;
+    use alloc::{format, vec};
+
+    #[test]
+    fn a_number_in_a_word_is_what_its_digits_say() {
+        for number in [0, 9, 10, 987, 9_999, 50_607, 123_456, 9_999_999] {
+            for behind in (0..=u8::MAX).filter(|byte| !byte.is_ascii_digit()) {
+                let text = [format!("{number}").as_bytes(), &[behind], b"1234567"].concat();
+                assert_eq!(short_number(text.first_chunk().unwrap()), any_number(&text));
+                assert_eq!(any_number(&text).unwrap().0, number);
+            }
+        }
+        assert_eq!((short_number(b"12345678"), short_number(b" 1234567")), (None, None));
+    }
+
+    #[test]
+    fn every_byte_of_the_padding_counts() {
+        let names = Names::new(vec!["shop".into()]);
+        for size in 6..110 {
+            let value = Numbered::default().of(["shop", "-"], 1, size).to_vec();
+            assert!(message_of(&names, &value, 0).is_some());
+            for place in 0..size {
+                let mut damaged = value.clone();
+                damaged[place] = b'x';
+                assert_eq!(message_of(&names, &damaged, 0), None, "byte {place} of {size}");
+            }
+        }
+    }
 
     #[test]
     fn a_value_is_recognised_by_the_client_that_made_it() {
         let names = Names::new(vec!["shop".into(), "shop.1".into(), "shop-1".into()]);
-        let mut value = Vec::new();
         for (client, name) in names.0.iter().enumerate() {
-            for number in [0, 7, 4_294_967_295] {
-                write_value(&mut value, name, number, 24);
-                assert_eq!(value.len(), 24);
+            let mut value = Numbered::default();
+            for number in (1..120).chain([119, 0, 7, 4_294_967_295]) {
+                let value = value.of([name, "-"], number, 24);
+                assert_eq!(value, format!("{:24}", format!("{name}-{number}")).as_bytes());
                 let message = MessageId { client: client as u32, number: number as u32 };
                 for likely in 0..4 {
-                    assert_eq!(message_of(&names, &value, likely), Some(message), "{name} {number}");
+                    assert_eq!(message_of(&names, value, likely), Some(message), "{name} {number}");
                 }
             }
         }

@@ -7,7 +7,7 @@ use wire::Codecs;
 use wire::drive::{Endpoint, Instant, Nanos, Now};
 
 use super::Rate;
-use super::polled::{push_decimal, write_value};
+use super::polled::Numbered;
 use crate::Rng;
 use crate::config::{ConfigError, ProducerConfig, Settings};
 use crate::event::{ClientEvent, Made};
@@ -57,13 +57,15 @@ pub struct ProducerClient {
     start: Instant,
     /// Messages made in this incarnation; one that the producer has not taken yet counts.
     made: u64,
+    /// When the next one is due; `None` when all are made.
+    due: Option<Instant>,
     /// When the message that the producer has not taken yet was made: `send` blocks.
     blocked_since: Option<Instant>,
     stopping: bool,
     exited: bool,
     deadline: Option<Instant>,
-    value: Vec<u8>,
-    key: Vec<u8>,
+    value: Numbered,
+    key: Numbered,
 }
 
 impl ProducerClient {
@@ -79,12 +81,13 @@ impl ProducerClient {
             topic: None,
             start: Instant(0),
             made: 0,
+            due: None,
             blocked_since: None,
             stopping: false,
             exited: false,
             deadline: None,
-            value: Vec::new(),
-            key: Vec::new(),
+            value: Numbered::default(),
+            key: Numbered::default(),
         })
     }
 
@@ -96,12 +99,13 @@ impl ProducerClient {
         match input {
             Input::Start => {
                 self.start = now.mono;
+                self.due = self.next_due();
                 self.topic = Some(self.producer.topic(&self.spec.topic));
             }
             Input::Stop => self.stop(),
             _ => {}
         }
-        self.producer.handle(now, &input, codecs, out);
+        self.producer.take(now, input, codecs, out);
         self.make_due(now, out);
         self.producer.drive(now, codecs, out);
         if self.stopping && self.producer.incomplete() == 0 {
@@ -116,6 +120,11 @@ impl ProducerClient {
     /// When it wants [`Input::Timer`].
     pub fn deadline(&self) -> Option<Instant> {
         self.deadline
+    }
+
+    /// The producer, for who looks at it.
+    pub fn producer(&self) -> &Producer {
+        &self.producer
     }
 
     /// The number of the next message that it will make: what a process that takes its place begins with.
@@ -139,36 +148,31 @@ impl ProducerClient {
                 self.send(now, topic, first - 1, since, out);
             }
         }
-        while !self.stopping
-            && self.blocked_since.is_none()
-            && self.next_due().is_some_and(|due| due <= now.mono)
-        {
+        while !self.stopping && self.blocked_since.is_none() && self.due.is_some_and(|due| due <= now.mono) {
             let number = self.next_message();
             self.made += 1;
+            self.due = self.next_due();
             count += 1;
             self.send(now, topic, number, now.mono, out);
         }
         if count > 0 {
             out.event(|| ClientEvent::MessagesMade { topic: self.spec.topic.clone(), first, count });
         }
-        let all_made = self.next_due().is_none() && self.blocked_since.is_none();
+        let all_made = self.due.is_none() && self.blocked_since.is_none();
         if all_made {
             self.producer.flush();
         }
     }
 
+    #[inline(always)]
     fn send(&mut self, now: Now, topic: TopicIndex, number: u64, at: Instant, out: &mut Outputs) {
-        write_value(&mut self.value, &self.spec.name, number, self.spec.size);
-        self.key.clear();
-        if self.spec.keys > 0 {
-            self.key.push(b'k');
-            push_decimal(&mut self.key, number % self.spec.keys as u64);
-        }
+        let value = self.value.of([&self.spec.name, "-"], number, self.spec.size);
+        let key = number.checked_rem(u64::from(self.spec.keys)).map(|key| self.key.of(["k", ""], key, 0));
         let record = NewRecord {
             partition: self.spec.partition,
             timestamp: now.wall_ms,
-            key: (self.spec.keys > 0).then_some(&self.key),
-            value: Some(&self.value),
+            key,
+            value: Some(value),
             headers: &[],
             made: Made { number, at },
         };
@@ -200,7 +204,7 @@ impl ProducerClient {
             return None;
         }
         let makes = self.topic.is_some() && !self.stopping && self.blocked_since.is_none();
-        let due = self.next_due().filter(|_| makes).map(|due| self.tick_of(due));
+        let due = self.due.filter(|_| makes).map(|due| self.tick_of(due));
         sooner(due, self.producer.next_deadline())
     }
 

@@ -77,19 +77,26 @@ const LARGEST_SPAN: i64 = 1 << 32;
 
 impl Slots {
     /// Notes that `message` lies at `offset`; tells what was known there if it was another one.
-    #[inline]
+    #[inline(always)]
     fn note(&mut self, offset: i64, message: Message) -> Option<Message> {
+        let index = usize::try_from(offset.wrapping_sub(self.base)).unwrap_or(usize::MAX);
+        if index == self.slots.len() {
+            self.slots.push_back(message);
+        } else if self.slots.get(index) != Some(&message) {
+            return self.note_anywhere(offset, message);
+        }
+        None
+    }
+
+    #[inline(never)]
+    fn note_anywhere(&mut self, offset: i64, message: Message) -> Option<Message> {
         if offset < self.base {
             return None;
         }
         let index = offset - self.base;
         assert!(index < LARGEST_SPAN, "offset {offset} is out of all proportion");
         let index = index as usize;
-        if index == self.slots.len() {
-            self.slots.push_back(message);
-            return None;
-        }
-        if index > self.slots.len() {
+        if index >= self.slots.len() {
             self.slots.resize(index + 1, NOTHING);
         }
         let known = &mut self.slots[index];
@@ -114,6 +121,7 @@ struct Bits(Vec<u64>);
 
 impl Bits {
     /// Adds a number; whether it was new.
+    #[inline(always)]
     fn add(&mut self, number: u32) -> bool {
         let (word, bit) = (number as usize / 64, 1u64 << (number % 64));
         if word >= self.0.len() {
@@ -126,6 +134,11 @@ impl Bits {
 
     fn has(&self, number: u32) -> bool {
         self.0.get(number as usize / 64).is_some_and(|w| w & (1 << (number % 64)) != 0)
+    }
+
+    fn is_within(&self, other: &Bits) -> bool {
+        let others = other.0.iter().chain(std::iter::repeat(&0));
+        self.0.iter().zip(others).all(|(own, other)| own & !other == 0)
     }
 }
 
@@ -166,10 +179,19 @@ struct Partition {
     cleaned: i64,
 }
 
+impl Partition {
+    #[inline]
+    fn is(&self, topic: &str, partition: i32) -> bool {
+        self.partition == partition && wire::same_name(self.topic.as_bytes(), topic.as_bytes())
+    }
+}
+
 /// The clients' history, told event by event.
 #[derive(Clone, Debug, Default)]
 pub struct History {
     partitions: Vec<Partition>,
+    /// By the last bits of a partition's number: the place that was asked for last.
+    recent: [usize; 8],
     /// By topic and client: a program that copies puts the same messages into another topic.
     acked: Vec<Vec<Bits>>,
     seen: Vec<Vec<Bits>>,
@@ -204,12 +226,22 @@ impl Compaction<'_> {
 impl History {
     /// The place of a partition, if it has one.
     pub fn find(&self, topic: &str, partition: i32) -> Option<PartitionIndex> {
-        let known = self.partitions.iter().position(|p| p.partition == partition && p.topic == topic);
+        let known = self.partitions.iter().position(|p| p.is(topic, partition));
         known.map(PartitionIndex)
     }
 
     /// The place of a partition; new ones are added.
+    #[inline]
     pub fn partition(&mut self, topic: &str, partition: i32) -> PartitionIndex {
+        let hint = partition as usize % self.recent.len();
+        if !self.partitions.get(self.recent[hint]).is_some_and(|known| known.is(topic, partition)) {
+            self.recent[hint] = self.find_or_add(topic, partition).0;
+        }
+        PartitionIndex(self.recent[hint])
+    }
+
+    #[inline(never)]
+    fn find_or_add(&mut self, topic: &str, partition: i32) -> PartitionIndex {
         self.find(topic, partition).unwrap_or_else(|| {
             let (slots, displaced, unplaced) = (Slots::default(), Vec::new(), Vec::new());
             let known = self.partitions.iter().find(|p| p.topic == topic).map(|p| p.topic_number);
@@ -244,7 +276,7 @@ impl History {
         if base < 0 {
             self.partitions[at.0].unplaced.extend(messages);
         } else {
-            (base..).zip(messages).for_each(|(offset, message)| self.note(at, offset, message));
+            self.read_all(at, (base..).zip(messages));
         }
     }
 
@@ -253,15 +285,44 @@ impl History {
         self.note(at, offset, message);
     }
 
+    /// The same for all messages of a batch or a poll.
+    pub fn read_all(&mut self, at: PartitionIndex, messages: impl Iterator<Item = (i64, Message)>) {
+        let mut slots = &mut self.partitions[at.0].slots;
+        for (offset, message) in messages {
+            if let Some(first) = slots.note(offset, message) {
+                self.contradicts(at, offset, first, message);
+                slots = &mut self.partitions[at.0].slots;
+            }
+        }
+    }
+
     /// The final read found a message at an offset.
     pub fn finally_read(&mut self, at: PartitionIndex, offset: i64, message: Message) {
-        let topic = self.partitions[at.0].topic_number;
-        if !bits(&mut self.seen, topic, message.client).add(message.number) {
-            *count(&mut self.duplicated, message.client) += 1;
-            let partition = self.name(at);
-            self.anomalies.push(Anomaly::Duplicate { partition, offset, message });
+        self.finally_read_all(at, [(offset, message)].into_iter());
+    }
+
+    /// The same for all messages of a poll.
+    pub fn finally_read_all(
+        &mut self,
+        at: PartitionIndex,
+        messages: impl Iterator<Item = (i64, Message)> + Clone,
+    ) {
+        let Partition { topic, topic_number, partition, .. } = &self.partitions[at.0];
+        let (mut client, mut seen) = (0, bits(&mut self.seen, *topic_number, 0));
+        for (offset, message) in messages.clone() {
+            if message.client != client {
+                (client, seen) = (message.client, bits(&mut self.seen, *topic_number, message.client));
+            }
+            if !seen.add(message.number) {
+                *count(&mut self.duplicated, client) += 1;
+                self.anomalies.push(Anomaly::Duplicate {
+                    partition: (topic.clone(), *partition),
+                    offset,
+                    message,
+                });
+            }
         }
-        self.note(at, offset, message);
+        self.read_all(at, messages);
     }
 
     /// Everything below `offset` was deleted on purpose (retention, DeleteRecords).
@@ -350,6 +411,9 @@ impl History {
     /// Acknowledged messages of a partition that the final read did not find, in offset order.
     fn to_judge(&self, at: usize) -> Vec<(i64, Message)> {
         let partition = &self.partitions[at];
+        if self.all_were_seen(partition.topic_number) {
+            return Vec::new();
+        }
         let placed =
             partition.slots.slots.iter().enumerate().map(|(i, m)| (partition.slots.base + i as i64, *m));
         let unplaced = partition.unplaced.iter().map(|m| (-1, *m));
@@ -372,6 +436,13 @@ impl History {
         all.sort_unstable();
         all.dedup();
         all
+    }
+
+    /// Whether the final read found every message that was acknowledged for a topic.
+    fn all_were_seen(&self, topic: usize) -> bool {
+        let seen = |client: usize| self.seen.get(topic)?.get(client);
+        let mut acked = self.acked.get(topic).into_iter().flatten().enumerate();
+        acked.all(|(client, acked)| acked.is_within(seen(client).unwrap_or(&Bits::default())))
     }
 
     /// The key of a message.
@@ -454,7 +525,7 @@ impl History {
         (self.partitions[at.0].topic.clone(), self.partitions[at.0].partition)
     }
 
-    #[inline]
+    #[inline(always)]
     fn note(&mut self, at: PartitionIndex, offset: i64, message: Message) {
         if let Some(first) = self.partitions[at.0].slots.note(offset, message) {
             self.contradicts(at, offset, first, message);
@@ -472,6 +543,7 @@ impl History {
     }
 }
 
+#[inline(always)]
 fn bits(all: &mut Vec<Vec<Bits>>, topic: usize, client: u32) -> &mut Bits {
     if topic >= all.len() {
         all.resize_with(topic + 1, Vec::new);
@@ -492,155 +564,4 @@ fn count(all: &mut Vec<u64>, client: u32) -> &mut u64 {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn m(number: u32) -> Message {
-        Message { client: 0, number }
-    }
-
-    fn whole(_: &str, _: i32) -> FinalRead {
-        FinalRead { start: 0, end: 100, complete: true }
-    }
-
-    fn p() -> (String, i32) {
-        ("t".to_owned(), 0)
-    }
-
-    #[test]
-    fn another_topic_of_the_same_name_is_another_one() {
-        let mut h = History::default();
-        let t = h.partition("t", 0);
-        h.acked(t, 0, 0, [0].into_iter());
-        h.acked(t, 1, 0, [1].into_iter());
-        h.acked(t, -1, 0, [2].into_iter());
-        assert_eq!(h.holds_between(t, 0, 9, |offset| offset > 0), Some(1));
-        h.topic_deleted("t");
-        assert_eq!(h.holds_between(t, 0, 9, |_| true), None);
-        h.acked(t, 0, 0, [3].into_iter());
-        h.finally_read(t, 0, m(3));
-        h.judge(whole);
-        assert_eq!(h.take_anomalies(), []);
-    }
-
-    #[test]
-    fn a_clean_history_has_no_anomaly() {
-        let mut h = History::default();
-        let t = h.partition("t", 0);
-        for n in 0..10 {
-            h.acked(t, i64::from(n), 0, [n].into_iter());
-            h.read(t, i64::from(n), m(n));
-            h.finally_read(t, i64::from(n), m(n));
-        }
-        h.judge(whole);
-        assert_eq!(h.take_anomalies(), []);
-    }
-
-    #[test]
-    fn acknowledged_and_not_found_is_lost() {
-        let mut h = History::default();
-        let t = h.partition("t", 0);
-        h.acked(t, 0, 0, [0].into_iter());
-        h.acked(t, 1, 0, [1].into_iter());
-        h.finally_read(t, 0, m(0));
-        h.judge(whole);
-        assert_eq!(h.take_anomalies(), [Anomaly::LostWrite { partition: p(), offset: 1, message: m(1) }]);
-        assert_eq!(h.lost(0), 1);
-    }
-
-    #[test]
-    fn what_could_not_be_read_is_unseen() {
-        let mut h = History::default();
-        let t = h.partition("t", 0);
-        h.acked(t, 7, 0, [1].into_iter());
-        h.judge(|_, _| FinalRead { start: 0, end: 5, complete: false });
-        assert_eq!(h.take_anomalies(), [Anomaly::Unseen { partition: p(), offset: 7, message: m(1) }]);
-    }
-
-    #[test]
-    fn an_offset_with_two_messages_is_told_once() {
-        let mut h = History::default();
-        let t = h.partition("t", 0);
-        h.acked(t, 3, 0, [3].into_iter());
-        h.acked(t, 3, 0, [4].into_iter());
-        h.read(t, 3, m(4));
-        h.read(t, 3, m(3));
-        let second = m(4);
-        assert_eq!(
-            h.take_anomalies(),
-            [Anomaly::InconsistentOffset { partition: p(), offset: 3, first: m(3), second }]
-        );
-    }
-
-    #[test]
-    fn a_message_at_two_places_is_a_duplicate() {
-        let mut h = History::default();
-        let t = h.partition("t", 0);
-        h.finally_read(t, 3, m(3));
-        let t1 = h.partition("t", 1);
-        h.finally_read(t1, 9, m(3));
-        let partition = ("t".to_owned(), 1);
-        assert_eq!(h.take_anomalies(), [Anomaly::Duplicate { partition, offset: 9, message: m(3) }]);
-        assert_eq!(h.duplicated(0), 1);
-    }
-
-    #[test]
-    fn a_copy_in_another_topic_is_another_message() {
-        let mut h = History::default();
-        let (t, u) = (h.partition("t", 0), h.partition("u", 0));
-        h.acked(t, 0, 0, [3].into_iter());
-        h.finally_read(t, 0, m(3));
-        h.finally_read(u, 0, m(3));
-        h.judge(whole);
-        assert_eq!(h.take_anomalies(), []);
-        h.finally_read(u, 1, m(3));
-        let partition = ("u".to_owned(), 0);
-        assert_eq!(h.take_anomalies(), [Anomaly::Duplicate { partition, offset: 1, message: m(3) }]);
-    }
-
-    #[test]
-    fn what_compaction_overwrote_is_not_lost() {
-        let mut h = History::default();
-        h.keys(0, 2);
-        let t = h.partition("t", 0);
-        for n in 0..6 {
-            h.acked(t, i64::from(n), 0, [n].into_iter());
-        }
-        h.cleaned(t, 3);
-        // Of the keys 0 and 1, 4 and 5 are the last ones; 3 was not compacted.
-        h.finally_read(t, 4, m(4));
-        h.finally_read(t, 5, m(5));
-        h.judge(whole);
-        assert_eq!(h.take_anomalies(), [Anomaly::LostWrite { partition: p(), offset: 3, message: m(3) }]);
-    }
-
-    #[test]
-    fn the_last_of_a_key_is_lost_compacted_or_not() {
-        let mut h = History::default();
-        h.keys(0, 2);
-        let t = h.partition("t", 0);
-        for n in 0..4 {
-            h.acked(t, i64::from(n), 0, [n].into_iter());
-        }
-        h.cleaned(t, 4);
-        h.finally_read(t, 2, m(2));
-        h.judge(whole);
-        assert_eq!(h.take_anomalies(), [Anomaly::LostWrite { partition: p(), offset: 3, message: m(3) }]);
-    }
-
-    #[test]
-    fn what_retention_deleted_is_not_lost() {
-        let mut h = History::default();
-        let t = h.partition("t", 0);
-        for n in 0..10 {
-            h.acked(t, i64::from(n), 0, [n].into_iter());
-        }
-        h.log_start(t, 4);
-        for n in 6..10 {
-            h.finally_read(t, i64::from(n), m(n));
-        }
-        h.judge(|_, _| FinalRead { start: 6, end: 10, complete: true });
-        assert_eq!(h.take_anomalies(), []);
-        assert_eq!(h.partitions[t.0].slots.slots.len(), 6);
-    }
-}
+mod tests;

@@ -48,10 +48,16 @@ impl Incarnations {
     }
 
     /// Whether a broker speaks of a replica of a topic that is gone.
+    #[inline]
     pub fn is_past(&self, node: i32, event: &Event) -> bool {
         if self.gone.is_empty() {
             return false;
         }
+        self.holds_gone(node, event)
+    }
+
+    #[inline(never)]
+    fn holds_gone(&self, node: i32, event: &Event) -> bool {
         let Some(replica) = event.replica() else { return false };
         self.held.get(&(node, replica.clone())).is_some_and(|id| self.gone.contains(id))
     }

@@ -124,6 +124,11 @@ impl Judge {
         self.history.name(place).0
     }
 
+    /// Whether a topic of this name was ever deleted, and with it the offsets of its groups.
+    pub fn was_deleted(&self, topic: &str) -> bool {
+        self.replicas.was_deleted(topic)
+    }
+
     /// The offsets between two at which messages lie that are not known to be aborted.
     pub fn messages_between(
         &self,
@@ -142,11 +147,10 @@ impl Judge {
 
     /// Takes what checkers have found since the last call, and judges it. The findings that are new begin at the place that
     /// is given; more of the same kind on the same subject only count.
+    #[cold]
+    #[inline(never)]
     pub fn settle(&mut self, at: SimTime) -> usize {
         let known = self.findings.len();
-        if !self.is_broken() {
-            return known;
-        }
         for anomaly in self.history.take_anomalies() {
             let breach = self.of_history(&anomaly);
             self.found(at, breach);
@@ -163,7 +167,8 @@ impl Judge {
     }
 
     /// Whether a checker has found something that was not judged yet.
-    fn is_broken(&self) -> bool {
+    #[inline]
+    pub fn is_broken(&self) -> bool {
         self.history.has_anomalies()
             || self.transactions.is_broken()
             || self.replicas.is_broken()

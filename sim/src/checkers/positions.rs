@@ -50,8 +50,10 @@ impl Positions {
         matters: impl Fn(i64) -> bool,
     ) {
         let (Some(first), Some(end)) = (records.first(), records.last()) else { return };
-        let before = self.polled.get(&(client, at)).copied();
-        if let Some(Position { last, .. }) = before {
+        let position =
+            self.polled.entry((client, at)).or_insert(Position { last: first.offset - 1, kept: None });
+        let last = std::mem::replace(&mut position.last, end.offset);
+        if first.offset != last + 1 {
             self.follows(
                 (Checker::PollSkip, Checker::NonmonotonicPoll),
                 at,
@@ -61,7 +63,7 @@ impl Positions {
                 &matters,
             );
         }
-        for pair in records.windows(2) {
+        for pair in records.windows(2).filter(|pair| pair[1].offset != pair[0].offset + 1) {
             let (one, next) = (pair[0].offset, pair[1].offset);
             self.follows(
                 (Checker::IntPollSkip, Checker::IntNonmonotonicPoll),
@@ -72,11 +74,10 @@ impl Positions {
                 &matters,
             );
         }
-        let kept = before.and_then(|position| position.kept);
-        self.polled.insert((client, at), Position { last: end.offset, kept });
     }
 
-    /// What comes after the record at `last` is the next one that is there.
+    /// The record at `last` was not followed by the next offset: it must be the next one that is there.
+    #[inline(never)]
     fn follows(
         &mut self,
         (skip, backward): (Checker, Checker),
@@ -86,9 +87,6 @@ impl Positions {
         history: &History,
         matters: &impl Fn(i64) -> bool,
     ) {
-        if next == last + 1 {
-            return;
-        }
         let (topic, partition) = history.name(at);
         let seen = if next <= last {
             let text = format!("A consumer of {topic}-{partition} got offset {last}, and then {next} again.");

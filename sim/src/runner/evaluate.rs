@@ -30,6 +30,10 @@ pub trait View {
     fn node_events(&self, name: &str) -> Vec<(String, Option<String>)>;
     /// A group as its coordinator knows it; why not, if nobody can tell.
     fn group(&self, name: &str) -> Result<GroupState, String>;
+    /// The same for an expectation, which is looked at after every event: what it does not name may be left out.
+    fn group_for(&self, name: &str, _expect: &Expect) -> Result<GroupState, String> {
+        self.group(name)
+    }
     /// Records below a group's committed offsets that it should have processed and did not; `None` if a partition has
     /// no leader that could tell.
     fn missed(&self, group: &str) -> Option<u64>;
@@ -213,7 +217,7 @@ fn printed(want: &Want, all: &str) -> (String, bool) {
 }
 
 fn on_group(expect: &Expect, view: &dyn View, name: &str) -> Result<String, String> {
-    let group = view.group(name)?;
+    let group = view.group_for(name, expect)?;
     let mut found = Vec::new();
     for (field, want) in &expect.fields {
         let (text, ok) = match field.as_str() {

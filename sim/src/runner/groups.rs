@@ -117,6 +117,19 @@ impl Processing {
         self.workers.entry(place).or_default().runs.push_back(run);
     }
 
+    /// Counts what a poll has returned at `now`, if it takes no time and nobody is at work. Whether it did.
+    #[inline]
+    pub fn do_at_once(&mut self, place: usize, at: PartitionIndex, polled: &Polled, now: u64) -> bool {
+        if polled.per_record.0 > 0 || polled.processing_from.0 > now || self.due.is_some() {
+            return false;
+        }
+        if let Some(group) = self.workers.get(&place).and_then(|worker| worker.group.as_ref()) {
+            let Some(processed) = self.groups.get_mut(group) else { return false };
+            polled.records.iter().for_each(|record| processed.add(Some(at), record.offset));
+        }
+        true
+    }
+
     /// Time is `now`: what is done counts; tells how many records each process has done since.
     pub fn pass_to(&mut self, now: u64, mut done: impl FnMut(usize, u64)) {
         if self.due.is_none_or(|due| due > now) {

@@ -95,7 +95,7 @@ pub struct Observer {
     /// Events of nodes since the last step that changed something: name and partition.
     pub node_events: SortedMap<String, SortedSet<(&'static str, Option<String>)>>,
     /// The nodes' processes, by id.
-    nodes: SortedMap<i32, ProcId>,
+    pub(super) nodes: SortedMap<i32, ProcId>,
     /// The checkers, what was promised, and what was found.
     pub judge: Judge,
     /// Processes that set or delete offsets when they run: of a group, or of any.
@@ -256,7 +256,15 @@ impl Observer {
     }
 
     /// What is processed by now counts.
+    #[inline]
     pub fn pass_to(&mut self, now: SimTime) {
+        if self.processing.due().is_some_and(|due| due <= now.0) {
+            self.count_processed(now);
+        }
+    }
+
+    #[inline(never)]
+    fn count_processed(&mut self, now: SimTime) {
         let (clients, roles) = (&mut self.clients, &self.roles);
         self.processing.pass_to(now.0, |place, count| {
             clients[place].stats.processed += count;
@@ -278,13 +286,13 @@ impl Observer {
     fn hear_all(&mut self, world: &mut World) -> bool {
         // Most steps of the world tell nothing.
         let any = world.has_happened();
-        if any {
-            let mut happened = std::mem::take(&mut self.happened);
-            world.swap_happened(&mut happened);
-            for one in &happened {
-                self.hear(Some(world), one);
-            }
-            self.happened = happened;
+        if let Some((proc, at)) = world.traffic().of
+            && self.hear_traffic(world, proc, at)
+        {
+            world.forget_traffic();
+        }
+        if world.has_happened() {
+            self.hear_happened(world);
         }
         if self.judge.compare_isrs(Nodes { world, procs: &self.nodes }) {
             self.settle(world.now());
@@ -295,12 +303,50 @@ impl Observer {
         any
     }
 
+    #[inline(never)]
+    fn hear_happened(&mut self, world: &mut World) {
+        let mut happened = std::mem::take(&mut self.happened);
+        world.swap_happened(&mut happened);
+        for one in &happened {
+            self.hear(Some(world), one);
+        }
+        self.happened = happened;
+    }
+
     /// Takes what happened in another world than the simulated one, into which nobody can look.
     pub fn hear_outside(&mut self, happened: &Happened) {
         self.hear(None, happened);
         self.pass_to(happened.at);
     }
 
+    /// Hears what goes on all the time: it is checked and counted, and is no line of the timeline. Whether it did:
+    /// whoever keeps more of a run gets every event by itself.
+    #[inline(always)]
+    fn hear_traffic(&mut self, world: &World, proc: ProcId, at: SimTime) -> bool {
+        if !self.recordings.is_empty() || self.camera.reel().is_some() || self.witness.is_some() {
+            return false;
+        }
+        match self.roles.get(proc.0 as usize) {
+            Some(&Some(Known { role: Role::Node(id), .. })) => {
+                for event in world.traffic().of_node() {
+                    self.coverage.kind(event.into());
+                    if self.judge.replication(Nodes { world, procs: &self.nodes }, id, event) {
+                        self.settle(at);
+                    }
+                }
+            }
+            Some(&Some(Known { role: Role::Client(role), .. })) => {
+                for event in world.traffic().of_client() {
+                    self.check_and_count(at, role, event);
+                }
+                self.settle(at);
+            }
+            _ => return false,
+        }
+        true
+    }
+
+    #[inline(never)]
     fn hear(&mut self, world: Option<&World>, happened: &Happened) {
         let Happened { at, proc, what, .. } = happened;
         let known = proc.and_then(|p| Some((p, self.roles.get(p.0 as usize)?.clone()?)));

@@ -167,8 +167,20 @@ impl Player {
                 break;
             }
             let limit = alone.map_or(until, |at| at.min(until));
-            stage.run_quietly(limit, self.must_look(stage.world().now()))?;
-            let happened = self.observer.observe(stage.world_mut());
+            let look = self.must_look(stage.world().now());
+            let happened = loop {
+                stage.run_quietly(limit, look)?;
+                let happened = self.observer.observe(stage.world_mut());
+                // Until the next glance, only work of consumers and news of settings move the next look.
+                let is_busy =
+                    self.observer.processing.due().is_some() || self.observer.judge.is_asking_around();
+                if is_busy || alone.is_some() || stage.world().must_look(limit, look) {
+                    break happened;
+                }
+                if enough(self, stage.world()) {
+                    return Ok(true);
+                }
+            };
             let bin = stage.world().now().0 / GLANCE;
             if (happened || bin != glance) && enough(self, stage.world()) {
                 return Ok(true);

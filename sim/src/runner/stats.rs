@@ -66,17 +66,20 @@ impl Default for ClientStats {
 
 impl ClientStats {
     /// `count` records were acknowledged at `at` (nanoseconds).
+    #[inline]
     pub fn ack(&mut self, at: u64, count: u64) {
         self.acked += count;
         self.acks.add(at, count);
     }
 
     /// The latency of `count` messages that were made together, and acknowledged together at `at`, in nanoseconds.
+    #[inline]
     pub fn latency(&mut self, at: u64, ns: u64, count: u64) {
         self.latencies.add(at, ns, count);
     }
 
     /// `count` records were received at `at` (nanoseconds).
+    #[inline]
     pub fn read(&mut self, at: u64, count: u64) {
         self.received += count;
         self.reads.add(at, count);
@@ -122,7 +125,7 @@ impl Series {
             Some((last, n)) if *last == step => *n = n.saturating_add(count),
             _ => self.steps.push_back((step, count)),
         }
-        while self.steps.front().is_some_and(|(first, _)| step - first > KEEP) {
+        while step > KEEP && self.steps.front().is_some_and(|(first, _)| step - first > KEEP) {
             self.steps.pop_front();
         }
     }
@@ -173,18 +176,21 @@ const KEEP_RAW: u64 = 1 << 16;
 
 impl Latencies {
     fn new() -> Latencies {
-        let whole = Histogram::new_with_bounds(1, HIGHEST_US, 3).expect("bounds are in order");
+        // It grows with the latencies: most clients have none, and room for an hour takes 180 KB.
+        let whole = Histogram::new(3).expect("three digits can be kept");
         Latencies { whole, recent: VecDeque::new(), kept: 0 }
     }
 
     fn add(&mut self, at: u64, ns: u64, count: u64) {
         let us = (ns / 1_000).clamp(1, HIGHEST_US);
-        self.whole.saturating_record_n(us, count);
+        self.whole.record_n(us, count).expect("it grows");
         let us = us.min(u64::from(u32::MAX)) as u32;
         self.recent.push_back(Alike { at, us, count: u32::try_from(count).unwrap_or(u32::MAX) });
         self.kept += count;
         let old = at.saturating_sub(u64::from(KEEP) * STEP);
-        while let Some(first) = self.recent.front_mut() {
+        while (self.kept > KEEP_RAW || old > 0)
+            && let Some(first) = self.recent.front_mut()
+        {
             let too_many = self.kept.saturating_sub(KEEP_RAW).min(u64::from(first.count)) as u32;
             let gone = if first.at < old { first.count } else { too_many };
             self.kept -= u64::from(gone);

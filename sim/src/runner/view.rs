@@ -9,7 +9,7 @@ use super::evaluate::{GroupState, QuorumView, View};
 use super::logs::Content;
 use super::play::Player;
 use super::stats::ClientStats;
-use crate::scenario::{Client, ClientKind, NodeDef, Scenario, Who};
+use crate::scenario::{Client, ClientKind, Expect, Scenario, Who};
 use crate::world::{ProcState, World};
 
 /// A look at a run between two steps of the world.
@@ -23,10 +23,8 @@ pub struct Look<'a> {
 impl Look<'_> {
     /// The replica of a partition on a broker that runs.
     fn replica(&self, broker: i32, topic: &str, partition: i32) -> Option<(u32, ReplicaView<'_>)> {
-        let def = self.player.scenario.cluster.nodes.iter().find(|n| n.id == broker && n.broker)?;
-        let proc = self.world.proc(&def.name)?;
-        let replicas = self.world.node(proc)?.replicas()?;
-        let replica = replicas.partitions().find(|r| **r.topic == *topic && r.partition == partition)?;
+        let proc = *self.player.observer.nodes.get(&broker)?;
+        let replica = self.world.node(proc)?.replicas()?.partition(topic, partition)?;
         Some((self.world.host_of(proc), replica))
     }
 
@@ -92,7 +90,7 @@ impl View for Look<'_> {
     }
 
     fn partitions(&self, topic: &str) -> Vec<i32> {
-        self.player.observer.partitions.keys().filter(|(t, _)| t == topic).map(|(_, p)| *p).collect()
+        self.states(topic).map(|(partition, _)| partition).collect()
     }
 
     fn partition(&self, topic: &str, partition: i32) -> Option<PartitionState> {
@@ -152,24 +150,11 @@ impl View for Look<'_> {
     }
 
     fn group(&self, name: &str) -> Result<GroupState, String> {
-        let known = self.coordinated(name).ok_or_else(|| format!("group {name}: no coordinator runs now"))?;
-        let mut group = GroupState {
-            state: known.state.to_owned(),
-            members: known.members.len(),
-            rebalances: known.generation,
-            ..GroupState::default()
-        };
-        for member in &known.members {
-            let partitions = group.assigned.entry(member.client_id.to_string()).or_default();
-            partitions.extend(member.partitions.iter().map(ToString::to_string));
-            partitions.sort();
-        }
-        group.committed = known.committed.iter().map(|(at, offset)| (at.to_string(), *offset)).collect();
-        group.lag = self.lag(name, &known.committed);
-        if let Some(done) = self.player.observer.processing.of_group(name) {
-            (group.processed, group.reprocessed) = (done.records, done.again);
-        }
-        Ok(group)
+        self.group_with(name, &|_| true)
+    }
+
+    fn group_for(&self, name: &str, expect: &Expect) -> Result<GroupState, String> {
+        self.group_with(name, &|wanted| expect.fields.iter().any(|(field, _)| field == wanted))
     }
 
     fn missed(&self, group: &str) -> Option<u64> {
@@ -244,9 +229,34 @@ impl View for Look<'_> {
 impl Look<'_> {
     /// A group as the broker knows it that coordinates it in the highest epoch.
     fn coordinated(&self, group: &str) -> Option<GroupView> {
-        let nodes = self.player.scenario.cluster.nodes.iter().filter(|n| n.broker);
-        let of_node = |def: &NodeDef| self.world.node(self.world.proc(&def.name)?)?.group(group);
-        nodes.filter_map(of_node).max_by_key(|(epoch, _)| *epoch).map(|(_, view)| view)
+        let nodes = self.player.observer.nodes.values().filter_map(|proc| self.world.node(*proc));
+        nodes.filter_map(|node| node.group(group)).max_by_key(|(epoch, _)| *epoch).map(|(_, view)| view)
+    }
+
+    /// A group; of the fields that take long, only those that are wanted.
+    fn group_with(&self, name: &str, wanted: &dyn Fn(&str) -> bool) -> Result<GroupState, String> {
+        let known = self.coordinated(name).ok_or_else(|| format!("group {name}: no coordinator runs now"))?;
+        let mut group = GroupState {
+            state: known.state.to_owned(),
+            members: known.members.len(),
+            rebalances: known.generation,
+            ..GroupState::default()
+        };
+        for member in known.members.iter().filter(|_| wanted("assigned")) {
+            let partitions = group.assigned.entry(member.client_id.to_string()).or_default();
+            partitions.extend(member.partitions.iter().map(ToString::to_string));
+            partitions.sort();
+        }
+        if wanted("committed") {
+            group.committed = known.committed.iter().map(|(at, offset)| (at.to_string(), *offset)).collect();
+        }
+        if wanted("lag") {
+            group.lag = self.lag(name, &known.committed);
+        }
+        if let Some(done) = self.player.observer.processing.of_group(name) {
+            (group.processed, group.reprocessed) = (done.records, done.again);
+        }
+        Ok(group)
     }
 
     /// How many records below `end` a group should have processed and did not, those among them that retention has
@@ -267,19 +277,26 @@ impl Look<'_> {
 
     /// What a group has not read of its clients' topics and of those that it has offsets of.
     fn lag(&self, group: &str, committed: &SortedMap<TopicPartition, i64>) -> Option<i64> {
-        let mut topics = self.player.scenario.topics_of_group(group);
-        topics.extend(committed.keys().map(|at| at.topic.to_string()));
+        let read = self.player.scenario.topics_of_group(group);
+        let mut topics: SortedSet<&str> = read.iter().map(String::as_str).collect();
+        topics.extend(committed.keys().map(|at| &*at.topic));
         let mut lag = 0;
         for topic in topics {
-            for partition in self.partitions(&topic) {
-                let leader = self.partition(&topic, partition)?.leader;
-                let (_, replica) = self.replica(leader, &topic, partition)?;
-                let at = TopicPartition { topic: topic.as_str().into(), partition };
+            for (partition, state) in self.states(topic) {
+                let (_, replica) = self.replica(state.leader, topic, partition)?;
+                let at = TopicPartition { topic: replica.topic.clone(), partition };
                 let from = committed.get(&at).copied().unwrap_or(replica.log?.log_start_offset());
                 lag += (replica.high_watermark - from).max(0);
             }
         }
         Some(lag)
+    }
+
+    /// The partitions of a topic, as the controller has committed them.
+    fn states(&self, topic: &str) -> impl Iterator<Item = (i32, &PartitionState)> {
+        let from = self.player.observer.partitions.range((topic.to_owned(), 0)..);
+        from.take_while(move |((name, _), _)| name == topic)
+            .map(|((_, partition), state)| (*partition, state))
     }
 
     /// Whether a broker is fenced as far as the controllers (or, without any, the brokers) know.

@@ -79,6 +79,12 @@ pub struct Key {
 }
 
 impl Key {
+    /// Its place among all keys, as one number.
+    #[inline(always)]
+    fn order(&self) -> u128 {
+        u128::from(self.at) << 64 | u128::from(self.seq_and_kind)
+    }
+
     /// When it happens.
     pub fn at(&self) -> SimTime {
         SimTime(self.at)
@@ -88,11 +94,17 @@ impl Key {
     pub fn kind(&self) -> Kind {
         KINDS[(self.seq_and_kind & ((1 << KIND_BITS) - 1)) as usize]
     }
+
+    /// Whether it is about that.
+    #[inline]
+    pub fn is(&self, kind: Kind) -> bool {
+        self.seq_and_kind & ((1 << KIND_BITS) - 1) == kind as u64
+    }
 }
 
 /// Keys that come before everything in the heap are kept apart, in a short sorted list: most of them are "this process
 /// is no longer busy" a few microseconds from now, and never need to sift through the heap.
-const NEAR: usize = 12;
+const NEAR: usize = 32;
 
 /// Everything that will happen.
 #[derive(Clone, Debug, Default)]
@@ -113,32 +125,50 @@ impl Agenda {
     }
 
     /// Adds something that happens at `at`, after everything that was made before it for the same time.
-    #[inline]
+    #[inline(always)]
     pub fn push(&mut self, at: SimTime, kind: Kind, a: u32, b: u32) {
         let seq = self.take_seq();
         self.push_with(at, seq, kind, a, b);
     }
 
     /// Adds something whose place among equal times was taken earlier.
-    #[inline]
+    #[inline(always)]
     pub fn push_with(&mut self, at: SimTime, seq: Seq, kind: Kind, a: u32, b: u32) {
         let key = Key { at: at.0, seq_and_kind: (seq.0 << KIND_BITS) | kind as u64, a, b };
-        if self.heap.peek().is_some_and(|Reverse(first)| *first < key) {
-            self.heap.push(Reverse(key));
-            return;
+        if self.near.len() < NEAR && self.near.last().is_some_and(|soonest| key.order() < soonest.order()) {
+            self.near.push(key);
+        } else {
+            self.push_behind(key);
         }
-        if self.near.len() == NEAR {
-            // The latest of the near keys still comes before the heap's first.
-            let latest = self.near[0];
-            if key > latest {
-                self.heap.push(Reverse(key));
-                return;
-            }
-            self.near.remove(0);
-            self.heap.push(Reverse(latest));
+    }
+
+    #[inline(never)]
+    fn push_behind(&mut self, key: Key) {
+        if self.heap.peek().is_some_and(|Reverse(first)| first.order() < key.order()) {
+            return self.push_far(key);
         }
-        let place = self.near.iter().rposition(|near| *near > key).map_or(0, |i| i + 1);
-        self.near.insert(place, key);
+        self.near.push(key);
+        let near = &mut self.near[..];
+        let mut place = near.len() - 1;
+        while place > 0 && near[place - 1].order() < key.order() {
+            near[place] = near[place - 1];
+            place -= 1;
+        }
+        near[place] = key;
+        if near.len() > NEAR {
+            let latest = self.near.remove(0);
+            self.push_far(latest);
+        }
+    }
+
+    #[inline(never)]
+    fn push_far(&mut self, key: Key) {
+        self.heap.push(Reverse(key));
+    }
+
+    #[inline(never)]
+    fn pop_far(&mut self) -> Option<Key> {
+        self.heap.pop().map(|Reverse(key)| key)
     }
 
     /// What happens next.
@@ -150,7 +180,7 @@ impl Agenda {
     /// Takes what happens next.
     #[inline]
     pub fn pop(&mut self) -> Option<Key> {
-        self.near.pop().or_else(|| self.heap.pop().map(|Reverse(key)| key))
+        self.near.pop().or_else(|| self.pop_far())
     }
 
     /// How many keys wait, stale ones included.

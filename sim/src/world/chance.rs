@@ -40,7 +40,7 @@ impl Chance {
     }
 
     /// A duration in the range, both ends included.
-    #[inline]
+    #[inline(always)]
     pub fn between(&mut self, range: Between) -> Nanos {
         let width = range.high.0 - range.low.0;
         if width == 0 {

@@ -6,7 +6,8 @@
 //! what was replicated. Reads give out slices of the chunks.
 //!
 //! An open chunk is a list of pieces; once it is full these are laid together, so that a read of it is one slice. The old
-//! pieces stay known for a while, for followers that are about to append slices of them.
+//! pieces stay known for a while, for followers that are about to append slices of them. A few large pieces that lie side
+//! by side already stay as they are.
 
 use bytes::{Bytes, BytesMut};
 use std::collections::VecDeque;
@@ -17,6 +18,9 @@ pub const CHUNK: usize = 64 * 1024;
 
 /// Pieces shorter than this are packed without asking whether they lie in a chunk already.
 const WORTH_SHARING: usize = 64;
+
+/// So many pieces that lie side by side are not worth a copy.
+const FEW_PIECES: usize = 128;
 
 /// For how many chunks that were laid together the old pieces stay known.
 const REMEMBERED: usize = 64;
@@ -45,6 +49,8 @@ struct Chunk {
     tail_from: u32,
     /// How many extents refer to it; one more while a file appends to it.
     refs: u32,
+    /// All of its memory was set aside at once.
+    is_whole: bool,
 }
 
 impl Chunk {
@@ -62,27 +68,44 @@ struct Region {
     len: u32,
 }
 
+const HINTS: usize = 32;
+
 /// All regions, by address. Each is asked for often, and they seldom come or go.
 #[derive(Clone, Debug, Default)]
-struct Regions(Vec<Region>);
+struct Regions {
+    all: Vec<Region>,
+    /// By a few bits of an address: the place that was found for it last.
+    hints: [u32; HINTS],
+}
 
 impl Regions {
     /// The last region that begins at an address or before it.
-    #[inline]
-    fn before(&self, address: usize) -> Option<usize> {
-        self.0.partition_point(|region| region.address <= address).checked_sub(1)
+    #[inline(always)]
+    fn before(&mut self, address: usize) -> Option<usize> {
+        let hint = self.hints[address / CHUNK % HINTS] as usize;
+        let holds = self.all.get(hint).is_some_and(|region| region.address <= address)
+            && self.all.get(hint + 1).is_none_or(|next| next.address > address);
+        if holds { Some(hint) } else { self.search(address) }
+    }
+
+    #[inline(never)]
+    fn search(&mut self, address: usize) -> Option<usize> {
+        self.all.first().filter(|first| first.address <= address)?;
+        let at = self.all.partition_point(|region| region.address <= address) - 1;
+        self.hints[address / CHUNK % HINTS] = at as u32;
+        Some(at)
     }
 
     fn insert(&mut self, region: Region) {
         match self.before(region.address) {
-            Some(at) if self.0[at].address == region.address => self.0[at] = region,
-            at => self.0.insert(at.map_or(0, |at| at + 1), region),
+            Some(at) if self.all[at].address == region.address => self.all[at] = region,
+            at => self.all.insert(at.map_or(0, |at| at + 1), region),
         }
     }
 
     fn remove(&mut self, address: usize) {
-        if let Some(at) = self.before(address).filter(|at| self.0[*at].address == address) {
-            self.0.remove(at);
+        if let Some(at) = self.before(address).filter(|at| self.all[*at].address == address) {
+            self.all.remove(at);
         }
     }
 }
@@ -114,6 +137,15 @@ impl ChunkStore {
         }
     }
 
+    /// The same for a chunk that is likely to be filled.
+    pub fn open_whole(&mut self) -> ChunkId {
+        let id = self.open();
+        let chunk = &mut self.chunks[id.0 as usize];
+        (chunk.tail, chunk.is_whole) = (BytesMut::with_capacity(CHUNK), true);
+        chunk.pieces.reserve(FEW_PIECES);
+        id
+    }
+
     /// How many more bytes fit a chunk.
     pub fn room(&self, chunk: ChunkId) -> usize {
         CHUNK.saturating_sub(self.chunks[chunk.0 as usize].len())
@@ -136,6 +168,18 @@ impl ChunkStore {
         Extent { chunk: id, from: from as u32, len: bytes.len() as u32 }
     }
 
+    /// The same if the memory that is set aside takes these bytes and more.
+    #[inline]
+    pub fn pack_if_roomy(&mut self, id: ChunkId, bytes: &[u8]) -> Option<Extent> {
+        let chunk = &mut self.chunks[id.0 as usize];
+        if !(1..chunk.tail.capacity() - chunk.tail.len()).contains(&bytes.len()) {
+            return None;
+        }
+        let from = chunk.len() as u32;
+        chunk.tail.extend_from_slice(bytes);
+        Some(Extent { chunk: id, from, len: bytes.len() as u32 })
+    }
+
     /// Makes a piece of what was appended since the last one.
     fn freeze(&mut self, id: ChunkId) {
         let chunk = &mut self.chunks[id.0 as usize];
@@ -146,7 +190,8 @@ impl ChunkStore {
         let from = chunk.tail_from;
         chunk.tail_from += piece.len() as u32;
         let region = Region { address: piece.as_ptr() as usize, chunk: id, from, len: piece.len() as u32 };
-        match self.regions.before(region.address).map(|at| &mut self.regions.0[at]) {
+        let before = self.regions.before(region.address);
+        match before.map(|at| &mut self.regions.all[at]) {
             // The same memory, filled further.
             Some(before)
                 if before.chunk == id
@@ -165,7 +210,7 @@ impl ChunkStore {
         self.freeze(id);
         let chunk = &mut self.chunks[id.0 as usize];
         chunk.tail = BytesMut::new();
-        if chunk.refs > 1 && chunk.pieces.len() > 1 {
+        if chunk.refs > 1 && chunk.pieces.len() > if chunk.is_whole { FEW_PIECES } else { 1 } {
             let mut whole = Vec::with_capacity(chunk.len());
             for (_, piece) in &chunk.pieces {
                 whole.extend_from_slice(piece);
@@ -180,6 +225,7 @@ impl ChunkStore {
                 self.forget(&oldest);
             }
         }
+        self.chunks[id.0 as usize].pieces.shrink_to_fit();
         self.release(id);
     }
 
@@ -209,12 +255,14 @@ impl ChunkStore {
     }
 
     /// Where bytes lie, if they already are a part of a chunk.
-    pub fn find(&self, bytes: &Bytes) -> Option<Extent> {
+    #[inline(always)]
+    pub fn find(&mut self, bytes: &Bytes) -> Option<Extent> {
         if bytes.len() < WORTH_SHARING {
             return None;
         }
         let address = bytes.as_ptr() as usize;
-        let region = &self.regions.0[self.regions.before(address)?];
+        let at = self.regions.before(address)?;
+        let region = &self.regions.all[at];
         if address + bytes.len() > region.address + region.len as usize {
             return None;
         }
@@ -257,11 +305,22 @@ impl ChunkStore {
     }
 
     /// Appends the bytes of an extent to `out`, sharing them.
+    #[inline(always)]
     pub fn read(&mut self, extent: Extent, out: &mut Rope) {
         let chunk = &self.chunks[extent.chunk.0 as usize];
         if extent.from + extent.len > chunk.tail_from {
             self.freeze(extent.chunk);
         }
+        match self.chunks[extent.chunk.0 as usize].pieces.last() {
+            Some((from, last)) if *from == extent.from && last.len() == extent.len as usize => {
+                out.push(last.clone())
+            }
+            _ => self.read_pieces(extent, out),
+        }
+    }
+
+    #[inline(never)]
+    fn read_pieces(&self, extent: Extent, out: &mut Rope) {
         let chunk = &self.chunks[extent.chunk.0 as usize];
         let (mut from, end) = (extent.from, extent.from + extent.len);
         let mut at = chunk.pieces.partition_point(|(start, _)| *start <= from) - 1;
@@ -338,7 +397,7 @@ mod tests {
         for (extent, _) in extents {
             store.release(extent.chunk);
         }
-        assert!(store.regions.0.is_empty() && store.remembered.is_empty());
+        assert!(store.regions.all.is_empty() && store.remembered.is_empty());
         assert_eq!((store.bytes_held(), store.free.len()), (0, 1));
     }
 

@@ -18,13 +18,17 @@ impl Clock {
     /// Both clocks of the host.
     #[inline]
     pub fn now(&self, at: SimTime) -> Now {
-        let ahead = if *self == Clock::default() { 0 } else { self.ahead(at) };
-        // Rounded down, as a clock shows it, also before the epoch of the world.
-        let wall_ms = WALL_EPOCH_MS + (at.0 as i64 + ahead).div_euclid(1_000_000);
+        let passed = match self.offset | self.drift_ppm {
+            0 => (at.0 / 1_000_000) as i64,
+            // Rounded down, as a clock shows it, also before the epoch of the world.
+            _ => (at.0 as i64 + self.ahead(at)).div_euclid(1_000_000),
+        };
+        let wall_ms = WALL_EPOCH_MS + passed;
         Now { mono: at.mono(), wall_ms }
     }
 
     /// How far the wall clock is ahead of the true time, in nanoseconds.
+    #[inline(never)]
     pub fn ahead(&self, at: SimTime) -> i64 {
         let drifted = i128::from(at.since(self.since).0) * i128::from(self.drift_ppm) / 1_000_000;
         self.offset + drifted as i64

@@ -192,14 +192,14 @@ const GATHERED: usize = 4_096;
 const HEADER: usize = 32;
 
 /// Pieces from this size on are hashed where they lie.
-const LARGE: usize = 1_024;
+const LARGE: usize = 2_048;
 
 /// How many items are kept for the message that a livelock ends with.
 const RECENT: usize = 10;
 
 impl Digest {
     /// Digests something that has no bytes.
-    #[inline]
+    #[inline(always)]
     pub fn item(&mut self, kind: ItemKind, at: SimTime, proc: u32, a: u64, len: u64) {
         self.header(kind, at, proc, a, len);
         if self.listened_to() {
@@ -211,6 +211,20 @@ impl Digest {
     #[inline]
     pub fn bytes(&mut self, kind: ItemKind, at: SimTime, proc: u32, a: u64, pieces: &[Bytes]) {
         let len = pieces.iter().map(|p| p.len() as u64).sum();
+        self.counted_bytes(kind, at, proc, a, len, pieces);
+    }
+
+    /// The same for who knows how many bytes they are.
+    #[inline(always)]
+    pub fn counted_bytes(
+        &mut self,
+        kind: ItemKind,
+        at: SimTime,
+        proc: u32,
+        a: u64,
+        len: u64,
+        pieces: &[Bytes],
+    ) {
         self.header(kind, at, proc, a, len);
         for piece in pieces {
             self.gather(piece);
@@ -221,10 +235,15 @@ impl Digest {
         if kind == ItemKind::FrameSent {
             self.frames += 1;
             if self.frames.is_multiple_of(FRAMES_A_CHECKPOINT) {
-                let value = self.value();
-                self.checkpoints.push(Checkpoint { frames: self.frames, at, value });
+                self.checkpoint(at);
             }
         }
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn checkpoint(&mut self, at: SimTime) {
+        self.checkpoints.push(Checkpoint { frames: self.frames, at, value: self.value() });
     }
 
     /// Digests something with a text: a path, a verb.
@@ -236,7 +255,7 @@ impl Digest {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn header(&mut self, kind: ItemKind, at: SimTime, proc: u32, a: u64, len: u64) {
         self.items += 1;
         let header = self.room(HEADER);
@@ -246,27 +265,38 @@ impl Digest {
         header[24..].copy_from_slice(&len.to_le_bytes());
     }
 
-    #[inline]
+    #[inline(always)]
     fn gather(&mut self, bytes: &[u8]) {
-        if bytes.len() < LARGE {
+        // Frames with records end with three bytes, which are not worth a call.
+        if let Ok(end) = <&[u8; 3]>::try_from(bytes) {
+            self.room(end.len()).copy_from_slice(end);
+        } else if bytes.len() < LARGE {
             self.room(bytes.len()).copy_from_slice(bytes);
         } else {
-            self.hash_gathered();
-            self.hash.update(bytes);
+            self.hash_large(bytes);
         }
+    }
+
+    #[inline(never)]
+    fn hash_large(&mut self, bytes: &[u8]) {
+        self.hash_gathered();
+        self.hash.update(bytes);
     }
 
     /// The place of the next `len` bytes, which are fewer than [`GATHERED`].
-    #[inline]
+    #[inline(always)]
     fn room(&mut self, len: usize) -> &mut [u8] {
-        if self.waiting + len > GATHERED {
+        if self.waiting > GATHERED - len {
             self.hash_gathered();
+            self.waiting = len;
+            return &mut self.gathered[..len];
         }
         let from = self.waiting;
         self.waiting += len;
-        &mut self.gathered[from..from + len]
+        &mut self.gathered[from..][..len]
     }
 
+    #[inline(never)]
     fn hash_gathered(&mut self) {
         self.hash.update(&self.gathered[..self.waiting]);
         self.waiting = 0;

@@ -81,12 +81,14 @@ pub struct Links {
     /// if there is none yet.
     places: Vec<Vec<u32>>,
     links: Vec<Link>,
+    /// No link can be cut or jammed: none was given out since all cuts ended.
+    all_open: bool,
 }
 
 impl Links {
     /// No hosts yet.
     pub fn new(seed: u64, default: LinkSpec) -> Links {
-        Links { seed, default, names: Vec::new(), places: Vec::new(), links: Vec::new() }
+        Links { seed, default, names: Vec::new(), places: Vec::new(), links: Vec::new(), all_open: true }
     }
 
     /// Adds a host, linked to all others and to itself.
@@ -105,6 +107,12 @@ impl Links {
     /// The link from one host to another.
     #[inline]
     pub fn at(&mut self, from: u32, to: u32) -> &mut Link {
+        self.all_open = false;
+        self.link(from, to)
+    }
+
+    #[inline]
+    fn link(&mut self, from: u32, to: u32) -> &mut Link {
         let place = self.place(from, to);
         &mut self.links[place]
     }
@@ -141,13 +149,13 @@ impl Links {
     /// Whether data does not get from one host to another.
     #[inline]
     pub fn blocked(&self, from: u32, to: u32) -> bool {
-        self.known(from, to).is_some_and(|link| link.cut | link.jam)
+        !self.all_open && self.known(from, to).is_some_and(|link| link.cut | link.jam)
     }
 
     /// Whether nothing at all gets from one host to another.
     #[inline]
     pub fn cut(&self, from: u32, to: u32) -> bool {
-        self.known(from, to).is_some_and(|link| link.cut)
+        !self.all_open && self.known(from, to).is_some_and(|link| link.cut)
     }
 
     /// One of a link's streams of chance, made with its first draw.
@@ -169,7 +177,7 @@ impl Links {
     /// Draws how long a message takes.
     #[inline]
     fn latency(&mut self, from: u32, to: u32) -> Nanos {
-        let link = self.at(from, to);
+        let link = self.link(from, to);
         let latency = link.spec.latency;
         if let Some(chance) = &mut link.latency {
             return chance.between(latency);
@@ -178,15 +186,27 @@ impl Links {
     }
 
     /// When a small packet arrives that leaves now: a connection request, an acknowledgement.
-    #[inline]
+    #[inline(never)]
     pub fn packet(&mut self, now: SimTime, from: u32, to: u32) -> SimTime {
         now + self.latency(from, to)
     }
 
     /// When `len` bytes arrive that leave `from` now.
-    #[inline]
+    #[inline(always)]
     pub fn transit(&mut self, now: SimTime, from: u32, to: u32, len: usize) -> SimTime {
-        let link = self.at(from, to);
+        match self.link(from, to) {
+            Link {
+                spec: LinkSpec { bandwidth: None, loss_ppm: 0, tail: None, latency, .. },
+                latency: Some(chance),
+                ..
+            } => now + chance.between(*latency),
+            _ => self.transit_any(now, from, to, len),
+        }
+    }
+
+    #[inline(never)]
+    fn transit_any(&mut self, now: SimTime, from: u32, to: u32, len: usize) -> SimTime {
+        let link = self.link(from, to);
         let mut leaves = now;
         if let Some(bandwidth) = link.spec.bandwidth {
             let nanos = u128::from(len as u64) * 1_000_000_000 / u128::from(bandwidth.max(1));
@@ -204,21 +224,21 @@ impl Links {
 
     /// The latency of a message that belongs to the tail, if it does.
     fn tail(&mut self, from: u32, to: u32) -> Option<Nanos> {
-        let (share, latency) = self.at(from, to).spec.tail?;
+        let (share, latency) = self.link(from, to).spec.tail?;
         let chance = self.stream(from, to, "tail", |link| &mut link.tail);
         chance.share(share).then(|| chance.between(latency))
     }
 
     /// How much longer than its packets a connection from one host to another takes to stand.
     pub fn connect_takes(&mut self, from: u32, to: u32) -> Nanos {
-        let Some(longer) = self.at(from, to).spec.connect else { return Nanos::ZERO };
+        let Some(longer) = self.link(from, to).spec.connect else { return Nanos::ZERO };
         self.stream(from, to, "connect", |link| &mut link.connect).between(longer)
     }
 
     /// The delay by lost segments. A short message waits for the retransmission timer; in a longer one the segments
     /// behind the lost one show the gap after a round trip, unless the retransmission is lost as well.
     fn retransmissions(&mut self, from: u32, to: u32, len: usize) -> Nanos {
-        let spec = self.at(from, to).spec;
+        let spec = self.link(from, to).spec;
         if spec.loss_ppm == 0 {
             return Nanos::ZERO;
         }
@@ -242,7 +262,7 @@ impl Links {
     /// Changes a link from now on; `None` gives it its starting behaviour back.
     pub fn set(&mut self, from: u32, to: u32, spec: Option<LinkSpec>) {
         let default = self.default;
-        let link = self.at(from, to);
+        let link = self.link(from, to);
         link.spec = spec.unwrap_or(if link.own { LOOPBACK } else { default });
         if link.spec.bandwidth.is_none() {
             link.free_at = SimTime::ZERO;
@@ -265,6 +285,7 @@ impl Links {
 
     /// Ends all cuts and jams.
     pub fn end_cuts(&mut self) {
+        self.all_open = true;
         for link in &mut self.links {
             link.cut = false;
             link.jam = false;
@@ -274,7 +295,7 @@ impl Links {
     /// Ends the cut and the jam of one link.
     pub fn heal(&mut self, from: u32, to: u32) {
         if self.known(from, to).is_some() {
-            let link = self.at(from, to);
+            let link = self.link(from, to);
             link.cut = false;
             link.jam = false;
         }

@@ -18,6 +18,7 @@ pub mod disk;
 pub mod happened;
 pub mod link;
 pub mod net;
+mod outputs;
 pub mod process;
 mod running_hash;
 pub mod runtime;
@@ -26,6 +27,7 @@ pub mod tape;
 #[cfg(test)]
 mod tests;
 pub mod time;
+mod traffic;
 mod verbs;
 
 use std::path::Path;
@@ -47,6 +49,7 @@ pub use runtime::{Crash, Runtime, Stage, run, run_in};
 pub use step::{Step, WorldError};
 pub use tape::{Flight, Tape};
 pub use time::{Between, SimTime};
+pub use traffic::Traffic;
 pub use verbs::{Direction, VerbError};
 
 use agenda::{Agenda, Kind};
@@ -103,6 +106,7 @@ pub struct World {
     net: Net,
     chunks: ChunkStore,
     digest: Digest,
+    traffic: Traffic,
     happened: Vec<Happened>,
     /// Every frame, if a film is made.
     tape: Option<Box<Tape>>,
@@ -133,6 +137,7 @@ impl World {
             net,
             chunks: ChunkStore::default(),
             digest: Digest::default(),
+            traffic: Traffic::default(),
             happened: Vec::new(),
             tape: None,
             events_wanted: true,
@@ -367,16 +372,18 @@ impl World {
 
     /// Whether anything happened that was not taken.
     pub fn has_happened(&self) -> bool {
-        !self.happened.is_empty()
+        self.traffic.of.is_some() || !self.happened.is_empty()
     }
 
     /// What happened since the last call, in order.
     pub fn take_happened(&mut self) -> Vec<Happened> {
+        self.spell_out_traffic();
         std::mem::take(&mut self.happened)
     }
 
     /// What happened since the last call takes the place of what `happened` holds, whose memory is used again.
     pub fn swap_happened(&mut self, happened: &mut Vec<Happened>) {
+        self.spell_out_traffic();
         happened.clear();
         std::mem::swap(&mut self.happened, happened);
     }

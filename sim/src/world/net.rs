@@ -79,13 +79,24 @@ pub enum Arrival {
     /// A connection that was asked for could not be made.
     ConnectFailed { conn: ConnId, why: ConnError },
     /// A frame, without its prefix.
-    Frame { conn: ConnId, end: EndRef, frame: Box<Rope> },
+    Frame { conn: ConnId, end: EndRef, frame: Rope },
     /// The announcement of a frame that is too large.
     Oversized { conn: ConnId, announced: i32 },
     /// A jam drains.
     Sent { conn: ConnId, bytes_left: usize },
     /// The connection is gone.
     Closed { conn: ConnId, why: ConnError },
+}
+
+/// A frame that reached its process.
+#[derive(Debug)]
+#[allow(missing_docs, reason = "as in Arrival")]
+pub struct Delivery {
+    pub proc: u32,
+    pub incarnation: u32,
+    pub conn: ConnId,
+    pub end: EndRef,
+    pub frame: Rope,
 }
 
 /// How a process leaves its connections.
@@ -119,8 +130,7 @@ pub struct Listening {
 #[derive(Clone, Debug)]
 enum Load {
     Hello,
-    /// In a box, since it is handed on several times and a rope is large.
-    Frame(Box<Rope>),
+    Frame(Rope),
     Oversized(i32),
     Fin,
     Reset,
@@ -296,7 +306,14 @@ impl Net {
     #[inline]
     fn find(&self, proc: u32, id: ConnId) -> Option<EndRef> {
         let conns = &self.by_proc[proc as usize];
-        let at = conns.binary_search_by_key(&id, |(id, _)| *id).ok()?;
+        // Ids are counted up, so a connection lies at most as far before the last one as their ids are apart, and
+        // exactly there unless one between them has ended.
+        let behind = conns.last()?.0.0.wrapping_sub(id.0);
+        let guess = (conns.len() - 1).wrapping_sub(behind as usize);
+        let at = match conns.get(guess) {
+            Some((there, _)) if *there == id => guess,
+            _ => conns.binary_search_by_key(&id, |(id, _)| *id).ok()?,
+        };
         let packed = conns[at].1;
         Some(EndRef { packed, generation: self.conns[(packed >> 1) as usize].generation })
     }
@@ -339,7 +356,7 @@ impl Net {
 
     /// A frame that reached a process, if it may take it; one whose connection was paused meanwhile is kept here.
     #[inline]
-    pub fn hold_back(&mut self, end: EndRef, frame: Box<Rope>) -> Option<Box<Rope>> {
+    pub fn hold_back(&mut self, end: EndRef, frame: Rope) -> Option<Rope> {
         let conn = &mut self.conns[end.conn()];
         let at = &mut conn.ends[end.side()];
         if conn.generation != end.generation || !at.paused {
@@ -366,6 +383,27 @@ impl Net {
                 Load::Hello | Load::Reset => unreachable!("never held"),
             }
         }
+    }
+
+    /// [`Net::due`] for a [`Kind::Arrive`], if it is a frame and nothing is in its way. `None`: nothing was done.
+    #[inline(always)]
+    pub fn frame_due(&mut self, agenda: &mut Agenda, now: SimTime, a: u32, b: u32) -> Option<Delivery> {
+        let sender = EndRef { packed: a, generation: b };
+        let Conn { generation, ends, pipes, .. } = &mut self.conns[sender.conn()];
+        let (from, to, pipe) = (&ends[sender.side()], &ends[sender.peer().side()], &mut pipes[sender.side()]);
+        let is_taken = *generation == b && to.state == State::Open && !to.paused;
+        if !is_taken || self.links.blocked(from.host, to.host) || !self.host_on[to.host as usize] {
+            return None;
+        }
+        let Load::Frame(_) = pipe.queue.front()?.load else { return None };
+        let Load::Frame(frame) = pipe.queue.pop_front()?.load else { unreachable!("just seen") };
+        let delivery =
+            Delivery { proc: to.proc, incarnation: to.incarnation, conn: to.conn, end: sender.peer(), frame };
+        pipe.armed = false;
+        if !pipe.queue.is_empty() {
+            self.arm(agenda, now, sender);
+        }
+        Some(delivery)
     }
 
     /// Something that this module put into the agenda is due. `Some`: a process hears of it.

@@ -215,7 +215,7 @@ impl Slot {
     }
 
     /// Changes whenever the open ports of a node do. Those of others never change.
-    #[inline]
+    #[inline(never)]
     pub(super) fn ports_mark(&self) -> u64 {
         match self {
             Slot::Node(node) => {
@@ -237,7 +237,7 @@ impl Slot {
     pub(super) fn deadline(&self) -> Option<Instant> {
         match self {
             Slot::Empty => None,
-            Slot::Node(node) => node.deadline().map(|(at, _)| at),
+            Slot::Node(node) => node.deadline(),
             Slot::Client(process) => process.deadline(),
             Slot::Machine(machine) => machine.deadline(),
         }
@@ -251,7 +251,7 @@ pub(super) enum Item {
     Accepted { conn: ConnId, listener: Listener, peer: String },
     Connected { conn: ConnId },
     ConnectFailed { conn: ConnId, why: ConnError },
-    Frame { conn: ConnId, end: EndRef, frame: Box<Rope> },
+    Frame { conn: ConnId, end: EndRef, frame: Rope },
     Oversized { conn: ConnId, announced: i32 },
     Sent { conn: ConnId, bytes_left: usize },
     Closed { conn: ConnId, why: ConnError },
@@ -281,14 +281,34 @@ impl Item {
             | Item::StdinClosed => None,
         }
     }
+}
 
+/// What a process can be given.
+pub(super) trait IntoInput {
     /// As a client's input; `None` for what clients have no use for.
-    pub(super) fn for_client(self) -> Option<client::Input> {
+    fn for_client(self) -> Option<client::Input>;
+    /// As a node's input; `None` for what nodes have no use for.
+    fn for_node(self) -> Option<Input>;
+}
+
+/// A frame, which most inputs are.
+impl IntoInput for (ConnId, Rope) {
+    fn for_client(self) -> Option<client::Input> {
+        Some(client::Input::Frame { conn: self.0, frame: self.1 })
+    }
+
+    fn for_node(self) -> Option<Input> {
+        Some(Input::Frame { conn: self.0, frame: self.1 })
+    }
+}
+
+impl IntoInput for Item {
+    fn for_client(self) -> Option<client::Input> {
         Some(match self {
             Item::Start => client::Input::Start,
             Item::Connected { conn } => client::Input::Connected { conn },
             Item::ConnectFailed { conn, why } => client::Input::ConnectFailed { conn, why },
-            Item::Frame { conn, frame, .. } => client::Input::Frame { conn, frame: *frame },
+            Item::Frame { conn, frame, .. } => client::Input::Frame { conn, frame },
             Item::Closed { conn, why } => client::Input::Closed { conn, why },
             Item::Timer => client::Input::Timer,
             Item::Shutdown => client::Input::Stop,
@@ -301,13 +321,12 @@ impl Item {
         })
     }
 
-    /// As a node's input; `None` for what nodes have no use for.
-    pub(super) fn for_node(self) -> Option<Input> {
+    fn for_node(self) -> Option<Input> {
         Some(match self {
             Item::Accepted { conn, listener, peer } => Input::Accepted { conn, listener, peer },
             Item::Connected { conn } => Input::Connected { conn },
             Item::ConnectFailed { conn, why } => Input::ConnectFailed { conn, why },
-            Item::Frame { conn, frame, .. } => Input::Frame { conn, frame: *frame },
+            Item::Frame { conn, frame, .. } => Input::Frame { conn, frame },
             Item::Oversized { conn, announced } => Input::Oversized { conn, announced },
             Item::Sent { conn, bytes_left } => Input::Sent { conn, bytes_left },
             Item::Closed { conn, why } => Input::Closed { conn, why },

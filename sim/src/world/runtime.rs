@@ -144,13 +144,16 @@ impl Stage {
 
     /// Lets things happen, up to and at `limit`, until one of them is told, or until one has happened at `look` or later.
     /// So whoever looks then has missed nothing.
+    #[inline(always)]
     pub fn run_quietly(&mut self, limit: SimTime, look: SimTime) -> Result<(), WorldError> {
         loop {
-            self.step()?;
-            let world = self.world();
-            let is_last = world.next_at().is_none_or(|next| next > limit);
-            if is_last || world.has_happened() || world.now() >= look {
-                return Ok(());
+            self.world_mut().step_quietly(limit, look);
+            if self.world().ended.is_empty() {
+                return self.world().check_failure();
+            }
+            self.bury();
+            if self.world().must_look(limit, look) {
+                return self.world().check_failure();
             }
         }
     }

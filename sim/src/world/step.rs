@@ -7,17 +7,17 @@ use broker_core::config::NodeConfig;
 use broker_core::disk::Ticket;
 use broker_core::io::Output;
 use broker_core::node::{NewCluster, Node};
-use client::Output as ClientOutput;
 use codecs::StdCodecs;
+use wire::Rope;
 use wire::drive::{ConnId, Nanos, Now};
 
-use super::agenda::Kind;
+use super::agenda::{Key, Kind};
 use super::chance::derive_seed;
 use super::digest::ItemKind;
 use super::disk::{DiskPort, Unsynced};
 use super::happened::{ProcEvent, What};
-use super::net::{Arrival, Leaving, Listening};
-use super::process::{Boot, ClientBoot, Item, Make, ProcId, ProcState, Slot};
+use super::net::{Arrival, Delivery, EndRef, Leaving, Listening};
+use super::process::{Boot, ClientBoot, IntoInput, Item, Make, ProcId, ProcState, Slot};
 use super::runtime::panic_text;
 use super::time::SimTime;
 use super::{STEPS_AN_INSTANT, World};
@@ -73,19 +73,61 @@ impl World {
                 self.assertion(p as u32, &panic_text(&*panic));
             }
         }
-        self.failure.clone().map_or(Ok(()), Err)
+        self.check_failure()
     }
 
     /// Takes the next thing that happens. `None`: nothing will ever happen by itself.
     pub fn step(&mut self) -> Result<Option<Step>, WorldError> {
-        if let Some(failure) = &self.failure {
-            return Err(failure.clone());
+        self.check_failure()?;
+        let step = self.agenda.pop().map(|key| self.happen(key));
+        self.check_failure().map(|()| step)
+    }
+
+    /// Takes steps, at least one, up to and at `limit`: until something is told or a process has ended, or until one was
+    /// at `look` or later.
+    pub(super) fn step_quietly(&mut self, limit: SimTime, look: SimTime) {
+        while self.failure.is_none()
+            && let Some(key) = self.agenda.pop()
+        {
+            self.happen(key);
+            if self.must_look(limit, look) || !self.ended.is_empty() {
+                return;
+            }
         }
-        let Some(key) = self.agenda.pop() else { return Ok(None) };
+    }
+
+    /// Whether something was told, it is `look` or later, or nothing more happens up to `limit`.
+    #[inline(always)]
+    pub fn must_look(&self, limit: SimTime, look: SimTime) -> bool {
+        self.has_happened() || self.now >= look || self.next_at().is_none_or(|next| next > limit)
+    }
+
+    #[inline(always)]
+    pub(super) fn check_failure(&self) -> Result<(), WorldError> {
+        match &self.failure {
+            None => Ok(()),
+            Some(failure) => Err(failure.clone()),
+        }
+    }
+
+    #[inline(always)]
+    fn happen(&mut self, key: Key) -> Step {
         self.move_to(key.at());
         self.tick();
-        let step = match key.kind() {
-            Kind::Wake => self.wake(key.a, key.b),
+        if key.is(Kind::Wake) {
+            return self.wake(key.a, key.b);
+        }
+        if key.is(Kind::Arrive)
+            && let Some(delivery) = self.net.frame_due(&mut self.agenda, self.now, key.a, key.b)
+        {
+            return self.frame_arrived(delivery);
+        }
+        self.happen_any(key)
+    }
+
+    #[inline(never)]
+    fn happen_any(&mut self, key: Key) -> Step {
+        match key.kind() {
             Kind::Timer => self.timer(key.a, key.b),
             Kind::Boot => self.boot(key.a, key.b),
             Kind::SyncDone => self.sync_done(key.a, key.b),
@@ -98,14 +140,23 @@ impl World {
                 Some((proc, incarnation, arrival)) => self.arrived(proc, incarnation, arrival),
                 None => Step::Inside,
             },
-        };
-        match &self.failure {
-            Some(failure) => Err(failure.clone()),
-            None => Ok(Some(step)),
         }
     }
 
+    #[inline(always)]
+    fn frame_arrived(&mut self, delivery: Delivery) -> Step {
+        let Delivery { proc: p, incarnation, conn, end, frame } = delivery;
+        let proc = &self.procs[p as usize];
+        if proc.incarnation != incarnation || !proc.lives() || !proc.is_free() || !proc.inbox.is_empty() {
+            return self.arrived(p, incarnation, Arrival::Frame { conn, end, frame });
+        }
+        self.take_frame(p, conn, end, frame);
+        self.take_waiting(p);
+        Step::Ran(ProcId(p))
+    }
+
     /// Moves the world's clock.
+    #[inline(always)]
     pub(super) fn move_to(&mut self, at: SimTime) {
         assert!(at >= self.now, "time does not go back");
         if at > self.now {
@@ -140,6 +191,7 @@ impl World {
         }
     }
 
+    #[inline(never)]
     fn arrived(&mut self, p: u32, incarnation: u32, arrival: Arrival) -> Step {
         let proc = &mut self.procs[p as usize];
         if proc.incarnation != incarnation || !proc.lives() {
@@ -176,7 +228,15 @@ impl World {
     }
 
     /// Lets a process take what waits, until it is busy.
+    #[inline(always)]
     fn take_waiting(&mut self, p: u32) {
+        if !self.procs[p as usize].inbox.is_empty() {
+            self.take_inbox(p);
+        }
+    }
+
+    #[inline(never)]
+    fn take_inbox(&mut self, p: u32) {
         while self.failure.is_none() {
             let proc = &mut self.procs[p as usize];
             if !proc.is_free() {
@@ -190,53 +250,55 @@ impl World {
 
     /// A process takes one input.
     fn take(&mut self, p: u32, item: Item) {
-        let at = self.now;
-        let mut bytes = 0;
-        let mut request = false;
-        let item = match item {
+        match item {
             Item::Frame { conn, end, frame } => {
-                let Some(frame) = self.net.hold_back(end, frame) else { return };
-                bytes = frame.len();
-                request = true;
-                self.net.taken(&mut self.agenda, at, end, bytes);
-                self.counts.frames += 1;
-                self.counts.frame_bytes += bytes as u64;
-                self.digest.item(ItemKind::FrameTaken, at, p, conn.0, bytes as u64);
-                Item::Frame { conn, end, frame }
+                if let Some(frame) = self.net.hold_back(end, frame) {
+                    self.take_frame(p, conn, end, frame);
+                }
             }
             Item::Timer => {
                 let proc = &mut self.procs[p as usize];
                 proc.timer_waits = false;
                 // It may have been handled by what came before it.
-                if proc.slot.deadline().is_none_or(|deadline| deadline > at.mono()) {
-                    self.arm_timer(p);
-                    return;
+                if proc.slot.deadline().is_none_or(|deadline| deadline > self.now.mono()) {
+                    return self.arm_timer(p);
                 }
-                self.digest.item(ItemKind::Timer, at, p, 0, 0);
-                Item::Timer
+                self.digest.item(ItemKind::Timer, self.now, p, 0, 0);
+                self.take_other(p, Item::Timer);
             }
             other => {
                 self.digest_input(p, &other);
-                other
+                self.take_other(p, other);
             }
-        };
-        self.counts.events += 1;
-        if self.tape.is_some() {
-            self.keep_input(p, &item, bytes);
-        }
-        let Some(disk_cost) = self.handle(p, item) else { return };
-        self.spend(p, request, bytes, disk_cost);
-    }
-
-    /// For the film: what the process does next comes from this.
-    fn keep_input(&mut self, p: u32, item: &Item, bytes: usize) {
-        let Some(tape) = &mut self.tape else { return };
-        match item {
-            Item::Frame { end, .. } => tape.taken(self.now, p, *end, self.net.proc_at(end.peer()), bytes),
-            _ => tape.other_input(p),
         }
     }
 
+    #[inline(always)]
+    fn take_frame(&mut self, p: u32, conn: ConnId, end: EndRef, frame: Rope) {
+        let bytes = frame.len();
+        self.net.taken(&mut self.agenda, self.now, end, bytes);
+        self.counts.frames += 1;
+        self.counts.frame_bytes += bytes as u64;
+        self.digest.item(ItemKind::FrameTaken, self.now, p, conn.0, bytes as u64);
+        // For the film: what the process does next comes from this.
+        if let Some(tape) = &mut self.tape {
+            tape.taken(self.now, p, end, self.net.proc_at(end.peer()), bytes);
+        }
+        if let Some(disk_cost) = self.handle(p, (conn, frame)) {
+            self.spend(p, true, bytes, disk_cost);
+        }
+    }
+
+    fn take_other(&mut self, p: u32, item: Item) {
+        if let Some(tape) = &mut self.tape {
+            tape.other_input(p);
+        }
+        if let Some(disk_cost) = self.handle(p, item) {
+            self.spend(p, false, 0, disk_cost);
+        }
+    }
+
+    #[inline(never)]
     fn digest_input(&mut self, p: u32, item: &Item) {
         let (kind, a, len) = match item {
             Item::Accepted { conn, .. } => (ItemKind::Accepted, conn.0, 0),
@@ -259,8 +321,9 @@ impl World {
     }
 
     /// Calls the state machine in the slot. `None`: it is no more.
-    #[inline]
-    fn handle(&mut self, p: u32, item: Item) -> Option<Nanos> {
+    #[inline(always)]
+    fn handle(&mut self, p: u32, item: impl IntoInput) -> Option<Nanos> {
+        self.counts.events += 1;
         let World { procs, hosts, chunks, agenda, digest, now, .. } = self;
         let proc = &mut procs[p as usize];
         let host = &mut hosts[proc.host as usize];
@@ -278,27 +341,30 @@ impl World {
         };
         let (slot, out, client_out) = (&mut proc.slot, &mut proc.out, &mut proc.client_out);
         let full_check = self.counts.events.is_multiple_of(FULL_CHECK_EVERY);
-        let handled = catch_unwind(AssertUnwindSafe(|| match slot {
-            Slot::Empty => {}
-            Slot::Node(node) => {
-                if let Some(input) = item.for_node() {
-                    node.handle(clocks, input, &mut disk, out);
+        let handled = catch_unwind(AssertUnwindSafe(
+            #[inline(always)]
+            || match slot {
+                Slot::Empty => {}
+                Slot::Node(node) => {
+                    if let Some(input) = item.for_node() {
+                        node.handle(clocks, input, &mut disk, out);
+                    }
+                    if full_check {
+                        node.check_invariants();
+                    }
                 }
-                if full_check {
-                    node.check_invariants();
+                Slot::Client(process) => {
+                    if let Some(input) = item.for_client() {
+                        process.handle(clocks, input, &StdCodecs, client_out);
+                    }
                 }
-            }
-            Slot::Client(process) => {
-                if let Some(input) = item.for_client() {
-                    process.handle(clocks, input, &StdCodecs, client_out);
+                Slot::Machine(machine) => {
+                    if let Some(input) = item.for_node() {
+                        machine.handle(clocks, input, &mut disk, out);
+                    }
                 }
-            }
-            Slot::Machine(machine) => {
-                if let Some(input) = item.for_node() {
-                    machine.handle(clocks, input, &mut disk, out);
-                }
-            }
-        }));
+            },
+        ));
         let cost = disk.cost;
         if let Err(panic) = handled {
             self.assertion(p, &panic_text(&*panic));
@@ -307,13 +373,15 @@ impl World {
         Some(cost)
     }
 
+    #[cold]
+    #[inline(never)]
     fn assertion(&mut self, p: u32, text: &str) {
         let (at, proc, name) = (self.now, ProcId(p), self.procs[p as usize].name.to_string());
         self.failure = Some(WorldError::Assertion { at, proc, name, text: text.to_owned() });
     }
 
     /// The process is busy for what its input and its outputs cost; then the outputs leave.
-    #[inline]
+    #[inline(always)]
     fn spend(&mut self, p: u32, request: bool, taken: usize, disk_cost: Nanos) {
         let proc = &mut self.procs[p as usize];
         let cost = proc.spec.cost;
@@ -335,6 +403,7 @@ impl World {
     }
 
     /// A process is no longer busy.
+    #[inline(always)]
     fn wake(&mut self, p: u32, incarnation: u32) -> Step {
         let proc = &mut self.procs[p as usize];
         if proc.incarnation != incarnation || proc.busy_until != Some(self.now) {
@@ -349,6 +418,7 @@ impl World {
     }
 
     /// What a process did takes effect, and it takes what waits.
+    #[inline(always)]
     pub(super) fn free(&mut self, p: u32) {
         self.procs[p as usize].busy_until = None;
         self.carry_out(p);
@@ -357,7 +427,7 @@ impl World {
     }
 
     /// Puts a process's deadline into the agenda, if nothing earlier is there.
-    #[inline]
+    #[inline(always)]
     fn arm_timer(&mut self, p: u32) {
         let proc = &mut self.procs[p as usize];
         if proc.timer_waits {
@@ -390,6 +460,7 @@ impl World {
         Step::Ran(ProcId(p))
     }
 
+    #[inline(never)]
     fn sync_done(&mut self, host: u32, ticket: u32) -> Step {
         let disk = &mut self.hosts[host as usize].disk;
         let Some(synced) = disk.sync_done(&mut self.chunks, self.now, ticket) else { return Step::Inside };
@@ -403,6 +474,8 @@ impl World {
     }
 
     /// A started process runs, and listens.
+    #[cold]
+    #[inline(never)]
     pub(super) fn boot(&mut self, p: u32, incarnation: u32) -> Step {
         let proc = &mut self.procs[p as usize];
         if proc.incarnation != incarnation || proc.state != ProcState::Starting {
@@ -441,7 +514,9 @@ impl World {
     }
 
     /// A node opens and closes its listeners while it runs; connections that stand stay.
-    fn tell_ports(&mut self, p: u32) {
+    #[cold]
+    #[inline(never)]
+    pub(super) fn tell_ports(&mut self, p: u32) {
         let proc = &mut self.procs[p as usize];
         (proc.ports_mark, proc.ports_open) = (proc.slot.ports_mark(), proc.slot.has_all_ports_open());
         let (host, incarnation) = (proc.host, proc.incarnation);
@@ -526,133 +601,10 @@ impl World {
         Ok(())
     }
 
-    /// Carries out what a client wants, in order.
-    fn carry_out_client(&mut self, p: u32) {
-        let mut items = std::mem::take(&mut self.procs[p as usize].client_out.items);
-        let id = Some(ProcId(p));
-        for output in &mut items {
-            // An output is large, and a frame is most of what there is: only that is taken out.
-            if let ClientOutput::Send { conn, frame } = output {
-                self.send(p, *conn, std::mem::take(frame));
-                continue;
-            }
-            match std::mem::replace(output, ClientOutput::Exit { code: 0 }) {
-                ClientOutput::Send { .. } => unreachable!("it was sent"),
-                ClientOutput::Event(event) => self.happens(id, What::Client(event)),
-                ClientOutput::Connect { conn, to } => self.connect(p, conn, &to),
-                ClientOutput::Close { conn } => {
-                    self.digest.item(ItemKind::Close, self.now, p, conn.0, 0);
-                    self.close(p, conn);
-                }
-                ClientOutput::Stdout(text) => {
-                    self.digest.text(ItemKind::Stdout, self.now, p, 1, &text);
-                    self.note(id, What::Stdout(text));
-                }
-                ClientOutput::Stderr(text) => {
-                    self.digest.text(ItemKind::Stdout, self.now, p, 2, &text);
-                    self.note(id, What::Stderr(text));
-                }
-                ClientOutput::Exit { code } => {
-                    self.exit(p, code);
-                    break;
-                }
-            }
-        }
-        items.clear();
-        self.procs[p as usize].client_out.items = items;
-    }
-
-    /// Carries out what a process wants, in order.
-    fn carry_out(&mut self, p: u32) {
-        match &self.procs[p as usize].slot {
-            Slot::Client(_) => return self.carry_out_client(p),
-            _ if self.procs[p as usize].has_other_ports() => self.tell_ports(p),
-            _ => {}
-        }
-        let mut items = std::mem::take(&mut self.procs[p as usize].out.items);
-        for output in &mut items {
-            if let Output::Send { conn, frame } = output {
-                self.send(p, *conn, std::mem::take(frame));
-                continue;
-            }
-            match std::mem::replace(output, Output::Stopped) {
-                Output::Send { .. } => unreachable!("it was sent"),
-                Output::Event(event) => self.happens(Some(ProcId(p)), What::Node(event)),
-                Output::Connect { conn, to } => self.connect(p, conn, &to),
-                Output::Close { conn, why } => {
-                    self.digest.text(ItemKind::Close, self.now, p, conn.0, &why);
-                    self.close(p, conn);
-                }
-                Output::Pause { conn } => self.net.pause(p, conn),
-                Output::Resume { conn } => self.resume_conn(p, conn),
-                Output::Halt { why } => {
-                    self.digest.text(ItemKind::Exit, self.now, p, 1, &why);
-                    self.end_process(p, ProcState::Halted, Leaving::Killed);
-                    self.happens(Some(ProcId(p)), What::Proc(ProcEvent::Halted { why }));
-                    break;
-                }
-                Output::Stopped => {
-                    self.exit(p, 0);
-                    break;
-                }
-            }
-        }
-        // Its memory is used again.
-        items.clear();
-        self.procs[p as usize].out.items = items;
-    }
-
-    #[inline]
-    fn send(&mut self, p: u32, conn: ConnId, frame: wire::Rope) {
-        self.digest.bytes(ItemKind::FrameSent, self.now, p, conn.0, frame.pieces());
-        if let Some(tape) = &mut self.tape
-            && let Some(to) = self.net.across(p, conn)
-        {
-            tape.sent(self.now, p, to, &frame);
-        }
-        if let Some(bytes_left) = self.net.send(&mut self.agenda, self.now, p, conn, frame) {
-            self.procs[p as usize].inbox.push_back(Item::Sent { conn, bytes_left });
-        }
-    }
-
-    fn connect(&mut self, p: u32, conn: ConnId, to: &wire::drive::Endpoint) {
-        self.digest.text(ItemKind::Connect, self.now, p, conn.0, &to.host);
-        let proc = &self.procs[p as usize];
-        let from = (p, proc.incarnation, proc.host);
-        self.net.connect(&mut self.agenda, self.now, from, conn, to);
-    }
-
-    fn close(&mut self, p: u32, conn: ConnId) {
-        self.procs[p as usize].inbox.retain(|item| item.conn() != Some(conn));
-        self.net.close(&mut self.agenda, self.now, p, conn);
-    }
-
-    fn resume_conn(&mut self, p: u32, conn: ConnId) {
-        let inbox = &mut self.procs[p as usize].inbox;
-        // What was held back came before what waits of this connection; others do not mind.
-        let mut held = Vec::new();
-        self.net.resume(p, conn, |arrival| {
-            held.push(match arrival {
-                Arrival::Frame { conn, end, frame } => Item::Frame { conn, end, frame },
-                Arrival::Oversized { conn, announced } => Item::Oversized { conn, announced },
-                Arrival::Closed { conn, why } => Item::Closed { conn, why },
-                other => unreachable!("{other:?} is never held back"),
-            });
-        });
-        for item in held.into_iter().rev() {
-            inbox.push_front(item);
-        }
-    }
-
-    fn exit(&mut self, p: u32, code: i32) {
-        self.digest.item(ItemKind::Exit, self.now, p, 0, code as u64);
-        self.procs[p as usize].exit_code = Some(code);
-        self.end_process(p, ProcState::Down, Leaving::Exit);
-        self.happens(Some(ProcId(p)), What::Proc(ProcEvent::Exited { code }));
-    }
-
     /// A process ended by itself; the runtime will be told.
-    fn end_process(&mut self, p: u32, state: ProcState, how: Leaving) {
+    #[cold]
+    #[inline(never)]
+    pub(super) fn end_process(&mut self, p: u32, state: ProcState, how: Leaving) {
         self.ended.push(ProcId(p));
         self.gone(p, state, how);
     }

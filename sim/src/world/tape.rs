@@ -78,6 +78,8 @@ impl Tape {
     }
 
     /// A process sends a frame to the other end of a connection.
+    #[cold]
+    #[inline(never)]
     pub(super) fn sent(&mut self, at: SimTime, from: u32, (end, to, port): (EndRef, u32, u16), frame: &Rope) {
         let mut head = [0; 12];
         let known = frame.len().min(head.len());
@@ -102,6 +104,8 @@ impl Tape {
 
     /// A process takes a frame of so many bytes, prefix not included. Of bytes that were not sent frame by frame, only the
     /// sender is known.
+    #[cold]
+    #[inline(never)]
     pub(super) fn taken(&mut self, at: SimTime, proc: u32, end: EndRef, from: u32, bytes: usize) {
         let bytes = bytes as u32 + 4;
         let (frames, way) = (&self.frames, way(&mut self.ways, end));

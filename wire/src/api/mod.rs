@@ -55,6 +55,7 @@ pub struct ApiInfo {
 
 impl ApiInfo {
     /// The stable versions of Kafka 4.3.
+    #[inline]
     pub fn stable(&self) -> Option<VersionRange> {
         let VersionRange { min, max } = self.kafka?;
         let max = if self.latest_unstable { max - 1 } else { max };
@@ -78,6 +79,7 @@ impl ApiInfo {
 
 impl ApiKey {
     /// What is known of it.
+    #[inline]
     pub fn info(self) -> &'static ApiInfo {
         &APIS[self.index()]
     }
@@ -88,6 +90,7 @@ impl ApiKey {
     }
 
     /// Whether a version of it is flexible.
+    #[inline]
     pub fn is_flexible(self, version: i16) -> bool {
         version >= self.info().flexible_from
     }
@@ -100,6 +103,7 @@ impl ApiKey {
     /// The version of the header of a response: 1 if the response is flexible, 0 otherwise.
     ///
     /// That of ApiVersions is always 0, since a client must be able to read it before it knows any version.
+    #[inline]
     pub fn response_header_version(self, version: i16) -> i16 {
         if self != ApiKey::ApiVersions && self.is_flexible(version) { 1 } else { 0 }
     }

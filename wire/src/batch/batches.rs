@@ -27,7 +27,15 @@ impl Batch {
         Ok(first)
     }
 
+    /// Takes the first batch off a rope. `None` if there is no whole one.
+    #[inline]
+    pub fn take_first(rope: &mut Rope) -> Option<Result<Batch, BatchError>> {
+        let first = Batches::new(rope).next()?;
+        Some(first.inspect(|batch| rope.advance(batch.bytes.len())))
+    }
+
     /// Whether its CRC is right.
+    #[inline]
     pub fn check_crc(&self, codecs: &dyn Codecs) -> Result<(), BatchError> {
         self.header.check_crc(&self.bytes, codecs)
     }
@@ -56,6 +64,7 @@ pub struct HeaderIter<'a> {
 
 impl<'a> HeaderIter<'a> {
     /// The batches of `rope`.
+    #[inline]
     pub fn new(rope: &'a Rope) -> HeaderIter<'a> {
         HeaderIter { reader: Reader::new(rope), failed: false }
     }
@@ -118,6 +127,7 @@ pub struct Batches<'a>(HeaderIter<'a>);
 
 impl<'a> Batches<'a> {
     /// The batches of `rope`.
+    #[inline]
     pub fn new(rope: &'a Rope) -> Batches<'a> {
         Batches(HeaderIter::new(rope))
     }

@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 
 use super::header::{Attributes, BatchHeader, TimestampType};
+use super::varint::Packed;
 use super::{
     BatchError, CRC_FROM, HEADER_LEN, LOG_OVERHEAD, MAGIC, NO_LEADER_EPOCH, NO_PRODUCER_EPOCH,
     NO_PRODUCER_ID, NO_SEQUENCE, NO_TIMESTAMP, varint,
@@ -60,7 +61,7 @@ impl Default for BatchOptions {
 }
 
 /// Makes a batch: records are appended into one buffer, without an allocation for each.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BatchBuilder {
     /// Room for the header, then the records.
     buf: Vec<u8>,
@@ -83,6 +84,7 @@ impl BatchBuilder {
     }
 
     /// An empty batch with room for `capacity` bytes, header and records.
+    #[inline]
     pub fn with_capacity(capacity: usize) -> BatchBuilder {
         let mut buf = Vec::with_capacity(capacity.max(HEADER_LEN));
         buf.resize(HEADER_LEN, 0);
@@ -133,6 +135,7 @@ impl BatchBuilder {
     }
 
     /// The size of a record's body, at an offset after the base offset.
+    #[inline(always)]
     fn body_of(
         &self,
         offset_delta: i32,
@@ -165,6 +168,7 @@ impl BatchBuilder {
     }
 
     /// An upper bound of the size of a batch of one such record (`DefaultRecordBatch.estimateBatchSizeUpperBound`).
+    #[inline]
     pub fn size_upper_bound(
         key: Option<&[u8]>,
         value: Option<&[u8]>,
@@ -185,7 +189,38 @@ impl BatchBuilder {
         self.append_at(self.last_offset_delta + 1, timestamp, key, value, headers);
     }
 
+    /// The most that a record without headers adds beside its key and its value.
+    pub const RECORD_OVERHEAD: usize = 5 + 1 + 10 + 5 + 5 + 5 + 1;
+
+    /// Appends a record with a value and without headers, at the offset after the last one.
+    #[inline]
+    pub fn append_plain(&mut self, timestamp: i64, key: Option<&[u8]>, value: &[u8]) {
+        if !self.has_base() {
+            self.base_timestamp = timestamp;
+        }
+        let (later, offset_delta) = (timestamp.wrapping_sub(self.base_timestamp), self.last_offset_delta + 1);
+        let key_len = key.map_or(0, <[u8]>::len);
+        let most = key_len + value.len() + BatchBuilder::RECORD_OVERHEAD;
+        if key_len >= 0x40 || (later as u64 | offset_delta as u64 | most as u64) >= varint::SMALL as u64 {
+            return self.append(timestamp, key, Some(value), &[]);
+        }
+        let head = Packed::default().behind_byte(key.map_or(varint::NULL, |_| key_len as u8 * 2));
+        let head = head.behind(offset_delta as usize).behind(later as usize).behind_byte(0);
+        let value_len = Packed::default().behind(value.len());
+        head.behind(head.len + key_len + value_len.len + value.len() + 1).push_to(&mut self.buf);
+        if let Some(key) = key {
+            self.buf.extend_from_slice(key);
+        }
+        value_len.push_to(&mut self.buf);
+        self.buf.extend_from_slice(value);
+        self.buf.push(0);
+        self.max_timestamp = self.max_timestamp.max(timestamp);
+        self.last_offset_delta = offset_delta;
+        self.count += 1;
+    }
+
     /// Appends a record at the offset `offset_delta` after the base offset. Panics if that is not after the last one.
+    #[inline(never)]
     pub fn append_at(
         &mut self,
         offset_delta: i32,
@@ -199,6 +234,7 @@ impl BatchBuilder {
         self.write(offset_delta, body, timestamp, key, value, headers);
     }
 
+    #[inline(always)]
     fn write(
         &mut self,
         offset_delta: i32,
@@ -232,6 +268,12 @@ impl BatchBuilder {
 
     fn has_base(&self) -> bool {
         self.count > 0 || self.base_timestamp != NO_TIMESTAMP
+    }
+
+    /// Takes everything out, to finish it. What is left may only be dropped.
+    #[inline]
+    pub fn take(&mut self) -> BatchBuilder {
+        BatchBuilder { buf: core::mem::take(&mut self.buf), ..*self }
     }
 
     /// The batch. Its records are compressed, its header and CRC filled in.
@@ -275,10 +317,12 @@ impl BatchBuilder {
 }
 
 /// The size of a record with the length before its body.
+#[inline(always)]
 fn size_with_length(body: usize) -> usize {
     varint::size(body as i64) + body
 }
 
+#[inline(always)]
 fn push_opt(buf: &mut Vec<u8>, bytes: Option<&[u8]>) {
     match bytes {
         Some(bytes) => {
@@ -289,6 +333,7 @@ fn push_opt(buf: &mut Vec<u8>, bytes: Option<&[u8]>) {
     }
 }
 
+#[inline(always)]
 fn opt_size(bytes: Option<&[u8]>) -> usize {
     match bytes {
         Some(bytes) => varint::size(bytes.len() as i64) + bytes.len(),
@@ -296,6 +341,7 @@ fn opt_size(bytes: Option<&[u8]>) -> usize {
     }
 }
 
+#[inline(always)]
 fn payload_size(key: Option<&[u8]>, value: Option<&[u8]>, headers: &[(&str, Option<&[u8]>)]) -> usize {
     let mut size = opt_size(key) + opt_size(value) + varint::size(headers.len() as i64);
     for (key, value) in headers {
@@ -304,6 +350,7 @@ fn payload_size(key: Option<&[u8]>, value: Option<&[u8]>, headers: &[(&str, Opti
     size
 }
 
+#[inline(always)]
 fn body_size(
     timestamp_delta: i64,
     offset_delta: i32,
@@ -312,4 +359,31 @@ fn body_size(
     headers: &[(&str, Option<&[u8]>)],
 ) -> usize {
     1 + varint::size(timestamp_delta) + varint::size(offset_delta as i64) + payload_size(key, value, headers)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    /// Numbers around those at which a varint gets longer.
+    fn number() -> impl Strategy<Value = usize> {
+        prop_oneof![4 => 0..4usize, 4 => 50..70usize, 1 => 8_140..8_200usize]
+    }
+
+    proptest! {
+        #[test]
+        fn plain_records_are_written_alike(
+            records in prop::collection::vec((number(), prop::option::of(number()), number()), 0..80),
+        ) {
+            let (mut plain, mut general, bytes) = (BatchBuilder::new(), BatchBuilder::new(), [7; 8_200]);
+            for (timestamp, key, value) in records {
+                let (timestamp, key, value) = (timestamp as i64 - 1, key.map(|len| &bytes[..len]), &bytes[..value]);
+                plain.append_plain(timestamp, key, value);
+                general.append(timestamp, key, Some(value), &[]);
+            }
+            prop_assert_eq!(plain, general);
+        }
+    }
 }

@@ -130,7 +130,7 @@ fn be<const N: usize>(bytes: &[u8; HEADER_LEN], at: usize) -> [u8; N] {
 
 impl BatchHeader {
     /// Parses the header at the beginning of `bytes`. It says nothing of the rest of the batch, which may be absent.
-    #[inline]
+    #[inline(always)]
     pub fn parse(bytes: &[u8]) -> Result<BatchHeader, BatchError> {
         let Some(b) = bytes.first_chunk::<HEADER_LEN>() else { return Err(BatchHeader::too_short(bytes)) };
         let header = BatchHeader {
@@ -155,6 +155,13 @@ impl BatchHeader {
             return Err(BatchError::TooSmall(header.batch_length));
         }
         Ok(header)
+    }
+
+    /// The header of a rope that is exactly one batch, as most are. `None`: [`Batches`](super::Batches) tells what it is.
+    #[inline(always)]
+    pub fn of_only(records: &Rope) -> Option<BatchHeader> {
+        let header = BatchHeader::parse(records.head().first_chunk::<HEADER_LEN>()?).ok()?;
+        (header.size_in_bytes() == records.len()).then_some(header)
     }
 
     /// An old batch may be shorter than a header of format 2: it is named as what it is.
@@ -240,6 +247,7 @@ impl BatchHeader {
     }
 
     /// Whether `batch`, which begins with this header, has the CRC that the header says.
+    #[inline]
     pub fn check_crc(&self, batch: &Rope, codecs: &dyn Codecs) -> Result<(), BatchError> {
         let computed = crc(batch, codecs);
         if computed != self.crc {
@@ -255,7 +263,11 @@ fn wrong_magic(magic: i8) -> BatchError {
 }
 
 /// The CRC-32C of a batch: of everything from the attributes on.
+#[inline]
 pub(super) fn crc(batch: &Rope, codecs: &dyn Codecs) -> u32 {
+    if let [one] = batch.pieces() {
+        return codecs.crc32c(0, one.get(CRC_FROM..).unwrap_or_default());
+    }
     let mut skip = CRC_FROM;
     let mut crc = 0;
     for piece in batch.pieces() {

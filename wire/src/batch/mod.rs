@@ -19,7 +19,7 @@ pub use control::{ControlRecord, ControlRecordType, control_batch, end_txn_marke
 pub use header::{
     Attributes, BatchHeader, TimestampType, patch_first_16, restamp_log_append_time, restamp_producer, stamp,
 };
-pub use record::{Header, Headers, Record, RecordIter, Records};
+pub use record::{Header, Headers, Record, RecordIter, Records, Unread};
 
 use crate::codec::{DecodeError, EncodeError};
 use crate::codecs::CodecError;

@@ -3,11 +3,13 @@
 use alloc::borrow::Cow;
 use alloc::string::String;
 
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 
 use super::header::{BatchHeader, TimestampType};
-use super::varint::{Cursor, Flaw};
-use super::{BatchError, NO_SEQUENCE, increment_sequence};
+use super::varint::{self, Cursor, Flaw};
+use super::{BatchError, CRC_FROM, HEADER_LEN, NO_SEQUENCE, increment_sequence};
+use crate::codecs::{Codecs, Compression};
+use crate::rope::Rope;
 
 /// The records of a batch as bytes, decompressed.
 #[derive(Clone, Debug)]
@@ -17,9 +19,34 @@ pub struct Records {
 }
 
 impl Records {
+    /// Takes the first batch off a rope if it lies in one piece, has data that is not compressed, and its CRC is right.
+    #[inline(always)]
+    pub fn take_plain(rope: &mut Rope, codecs: &dyn Codecs) -> Option<Records> {
+        let head = rope.head();
+        let header = BatchHeader::parse(head.first_chunk::<HEADER_LEN>()?).ok()?;
+        let covered = head.get(CRC_FROM..header.size_in_bytes())?;
+        if header.is_control()
+            || !matches!(header.compression(), Ok(Compression::None))
+            || codecs.crc32c(0, covered) != header.crc
+        {
+            return None;
+        }
+        let mut bytes = rope.split_head(header.size_in_bytes())?;
+        bytes.advance(HEADER_LEN);
+        Some(Records { header, bytes })
+    }
+
     /// The records, in order.
+    #[inline]
     pub fn iter(&self) -> RecordIter<'_> {
         RecordIter::new(&self.header, &self.bytes)
+    }
+
+    /// The records that an earlier iterator had not given yet.
+    #[inline]
+    pub fn iter_from(&self, unread: Unread) -> RecordIter<'_> {
+        let rest = &self.bytes[self.bytes.len() - unread.bytes..];
+        RecordIter { left: unread.records, ..RecordIter::new(&self.header, rest) }
     }
 
     /// The header of their batch.
@@ -104,6 +131,75 @@ impl<'a> Iterator for Headers<'a> {
     }
 }
 
+/// A record as it is written, and the bytes behind it.
+#[derive(Debug, PartialEq, Eq)]
+struct Fields<'a> {
+    timestamp_delta: i64,
+    offset_delta: i32,
+    key: Option<&'a [u8]>,
+    value: Option<&'a [u8]>,
+    headers: Headers<'a>,
+    behind: &'a [u8],
+}
+
+impl<'a> Fields<'a> {
+    /// A record with a value and without headers, all of whose numbers are small and not negative.
+    #[inline(always)]
+    fn usual(bytes: &'a [u8]) -> Option<Fields<'a>> {
+        let head: &[u8; 9] = bytes.first_chunk()?;
+        let (len, at) = varint::small(head, 0)?;
+        let end = at + len;
+        let (timestamp_delta, at) = varint::small(head, at + 1)?;
+        let (offset_delta, at) = varint::small(head, at)?;
+        let (key, at) = if head[at] == varint::NULL {
+            (None, at + 1)
+        } else {
+            let (len, at) = varint::small(head, at)?;
+            (Some(bytes.get(at..at + len)?), at + len)
+        };
+        let (len, at) = varint::small(bytes, at)?;
+        let (record, behind) = bytes.split_at_checked(end)?;
+        let [value @ .., 0] = record.get(at..)? else { return None };
+        (value.len() == len).then_some(Fields {
+            timestamp_delta: timestamp_delta as i64,
+            offset_delta: offset_delta as i32,
+            key,
+            value: Some(value),
+            headers: Headers::default(),
+            behind,
+        })
+    }
+
+    #[cold]
+    fn any(bytes: &'a [u8]) -> Result<Fields<'a>, Flaw> {
+        let mut cursor = Cursor { left: bytes };
+        let Ok(len) = usize::try_from(cursor.varint()?) else {
+            return Err(Flaw::NegativeSize);
+        };
+        let mut body = Cursor { left: cursor.take(len)? };
+        // The attributes of a record: none are defined.
+        body.byte()?;
+        Ok(Fields {
+            timestamp_delta: body.varlong()?,
+            offset_delta: body.varint()?,
+            key: body.bytes_opt()?,
+            value: body.bytes_opt()?,
+            headers: match body.varint()? {
+                0 if body.left.is_empty() => Headers::default(),
+                count => headers(body.left, count)?,
+            },
+            behind: cursor.left,
+        })
+    }
+}
+
+/// What a [`RecordIter`] has still to read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Unread {
+    bytes: usize,
+    records: i64,
+}
+
 /// Nothing is to come, not even an error.
 const ENDED: i64 = i64::MIN;
 
@@ -124,6 +220,7 @@ pub struct RecordIter<'a> {
 
 impl<'a> RecordIter<'a> {
     /// The records in `bytes`, which are those of the batch with this header, decompressed.
+    #[inline]
     pub fn new(header: &BatchHeader, bytes: &'a [u8]) -> RecordIter<'a> {
         let append_time = match header.timestamp_type() {
             TimestampType::LogAppendTime => Some(header.max_timestamp),
@@ -139,25 +236,22 @@ impl<'a> RecordIter<'a> {
         }
     }
 
+    /// Where to go on later: see [`Records::iter_from`].
+    #[inline]
+    pub fn unread(&self) -> Unread {
+        Unread { bytes: self.cursor.left.len(), records: self.left }
+    }
+
     #[inline(always)]
     fn read(&mut self) -> Result<Record<'a>, Flaw> {
-        let mut cursor = self.cursor;
-        let Ok(len) = usize::try_from(cursor.varint()?) else {
-            return Err(Flaw::NegativeSize);
+        let left = self.cursor.left;
+        let Fields { timestamp_delta, offset_delta, key, value, headers, behind } = match Fields::usual(left)
+        {
+            Some(fields) => fields,
+            None => Fields::any(left)?,
         };
-        let mut body = Cursor { left: cursor.take(len)? };
-        let size_in_bytes = self.cursor.left.len() - cursor.left.len();
-        self.cursor = cursor;
-        // The attributes of a record: none are defined.
-        body.byte()?;
-        let timestamp_delta = body.varlong()?;
-        let offset_delta = body.varint()?;
-        let key = body.bytes_opt()?;
-        let value = body.bytes_opt()?;
-        let headers = match body.varint()? {
-            0 if body.left.is_empty() => Headers::default(),
-            count => headers(body.left, count)?,
-        };
+        let size_in_bytes = left.len() - behind.len();
+        self.cursor.left = behind;
         let sequence = match self.base_sequence {
             base if base >= 0 => increment_sequence(base, offset_delta),
             _ => NO_SEQUENCE,
@@ -183,7 +277,7 @@ impl<'a> RecordIter<'a> {
 impl<'a> Iterator for RecordIter<'a> {
     type Item = Result<Record<'a>, BatchError>;
 
-    #[inline]
+    #[inline(always)]
     fn next(&mut self) -> Option<Result<Record<'a>, BatchError>> {
         if self.left > 0 {
             self.left -= 1;
@@ -196,22 +290,25 @@ impl<'a> Iterator for RecordIter<'a> {
             });
         }
         let left = core::mem::replace(&mut self.left, ENDED);
-        ended(left, self.cursor.left).map(Err)
+        if left == 0 && self.cursor.left.is_empty() {
+            return None;
+        }
+        ended(left).map(Err)
     }
 }
 
 /// What is wrong when no record is to come, once.
 #[cold]
-fn ended(left: i64, bytes: &[u8]) -> Option<BatchError> {
+fn ended(left: i64) -> Option<BatchError> {
     match left {
         ENDED => None,
-        0 if bytes.is_empty() => None,
         0 => Some(BatchError::Record("bytes are left after the last one")),
         _ => Some(BatchError::Record("their number is negative")),
     }
 }
 
 /// Takes what is left of a record as so many headers, and checks them, so that iterating them cannot fail.
+#[cold]
 #[inline(never)]
 fn headers(bytes: &[u8], count: i32) -> Result<Headers<'_>, Flaw> {
     let Ok(count) = usize::try_from(count) else {
@@ -228,4 +325,48 @@ fn headers(bytes: &[u8], count: i32) -> Result<Headers<'_>, Flaw> {
         return Err(Flaw::Size);
     }
     Ok(Headers { count, bytes })
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::vec::Vec;
+
+    use proptest::prelude::*;
+
+    use super::*;
+
+    /// Numbers around those at which a varint gets longer.
+    fn number() -> impl Strategy<Value = i64> {
+        prop_oneof![3 => -1..4i64, 3 => 55..70i64, 1 => 8_180..8_200i64]
+    }
+
+    fn record([timestamp_delta, offset_delta, key, value]: [i64; 4]) -> Vec<u8> {
+        let (mut body, mut record) = (alloc::vec![0], Vec::new());
+        varint::push(&mut body, timestamp_delta);
+        varint::push(&mut body, offset_delta);
+        for len in [key, value] {
+            varint::push(&mut body, len);
+            body.extend((0..len).map(|i| i as u8));
+        }
+        body.push(0);
+        varint::push(&mut record, body.len() as i64);
+        [&record[..], &body, b"behind"].concat()
+    }
+
+    proptest! {
+        #[test]
+        fn usual_records_are_read_alike(numbers in prop::array::uniform4(number()), damage: u8) {
+            let whole = record(numbers);
+            prop_assert!(Fields::usual(&whole).is_some() || numbers.iter().any(|n| !(0..100).contains(n)));
+            for place in (0..12).chain(whole.len() - 8..whole.len()) {
+                let mut damaged = whole.clone();
+                damaged[place] = damage;
+                for bytes in [&whole[..], &whole[..place], &damaged] {
+                    if let Some(usual) = Fields::usual(bytes) {
+                        prop_assert_eq!(Ok(usual), Fields::any(bytes));
+                    }
+                }
+            }
+        }
+    }
 }

@@ -114,6 +114,7 @@ impl<'a> Cursor<'a> {
 
 // The long ones take and give the bytes by value: were the cursor borrowed here, it could not live in registers.
 
+#[cold]
 #[inline(never)]
 fn long_varint(bytes: &[u8]) -> Result<(u32, &[u8]), Flaw> {
     let mut raw = 0;
@@ -129,6 +130,7 @@ fn long_varint(bytes: &[u8]) -> Result<(u32, &[u8]), Flaw> {
     Err(Flaw::Short)
 }
 
+#[cold]
 #[inline(never)]
 fn long_varlong(bytes: &[u8]) -> Result<(u64, &[u8]), Flaw> {
     let mut raw = 0;
@@ -144,20 +146,80 @@ fn long_varlong(bytes: &[u8]) -> Result<(u64, &[u8]), Flaw> {
     Err(Flaw::Short)
 }
 
+/// The length of what is null: -1.
+pub(super) const NULL: u8 = 1;
+
+/// Numbers from zero to below this take two bytes at most.
+pub(super) const SMALL: usize = 0x2000;
+
+/// The number at a place and the place behind it, if it is [`SMALL`].
+#[inline(always)]
+pub(super) fn small(bytes: &[u8], at: usize) -> Option<(usize, usize)> {
+    let first = usize::from(*bytes.get(at)?);
+    if first & 0x81 == 0 {
+        return Some((first >> 1, at + 1));
+    }
+    let second = usize::from(*bytes.get(at + 1)?);
+    (first & 1 == 0 && second < 0x80).then_some((((first & 0x7f) >> 1) | (second << 6), at + 2))
+}
+
+/// Up to eight bytes, collected in a register from the last one to the first.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Packed {
+    bytes: u64,
+    pub len: usize,
+}
+
+impl Packed {
+    /// These bytes behind another one.
+    #[inline(always)]
+    pub fn behind_byte(self, byte: u8) -> Packed {
+        Packed { bytes: self.bytes << 8 | u64::from(byte), len: self.len + 1 }
+    }
+
+    /// These bytes behind a number that is [`SMALL`].
+    #[inline(always)]
+    pub fn behind(self, small: usize) -> Packed {
+        match small {
+            ..0x40 => self.behind_byte((small << 1) as u8),
+            _ => self.behind_byte((small >> 6) as u8).behind_byte((small << 1) as u8 | 0x80),
+        }
+    }
+
+    #[inline(always)]
+    pub fn push_to(self, out: &mut Vec<u8>) {
+        let end = out.len() + self.len;
+        out.extend_from_slice(&self.bytes.to_le_bytes());
+        out.truncate(end);
+    }
+}
+
 fn zigzag(value: i64) -> u64 {
     ((value << 1) ^ (value >> 63)) as u64
 }
 
 /// The encoded size of a varint or varlong: both encode a value alike.
+#[inline(always)]
 pub(super) fn size(value: i64) -> usize {
-    let bits = 64 - (zigzag(value) | 1).leading_zeros() as usize;
-    bits.div_ceil(7)
+    match zigzag(value) {
+        ..0x80 => 1,
+        0x80..0x4000 => 2,
+        raw => (u64::BITS - raw.leading_zeros()).div_ceil(7) as usize,
+    }
 }
 
 /// Appends a varint or varlong.
-#[inline]
+#[inline(always)]
 pub(super) fn push(out: &mut Vec<u8>, value: i64) {
-    let mut raw = zigzag(value);
+    match zigzag(value) {
+        raw @ ..0x80 => out.push(raw as u8),
+        raw @ 0x80..0x4000 => out.extend_from_slice(&[raw as u8 | 0x80, (raw >> 7) as u8]),
+        raw => push_long(out, raw),
+    }
+}
+
+#[cold]
+fn push_long(out: &mut Vec<u8>, mut raw: u64) {
     while raw >= 0x80 {
         out.push(raw as u8 | 0x80);
         raw >>= 7;

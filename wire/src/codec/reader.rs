@@ -29,6 +29,7 @@ pub struct Reader<'a> {
 
 impl<'a> Reader<'a> {
     /// Reads a rope from its beginning.
+    #[inline]
     pub fn new(rope: &'a Rope) -> Reader<'a> {
         match rope.pieces().split_first() {
             Some((first, next)) => Reader {
@@ -44,6 +45,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads a slice. Records read from it are copied, since there is nothing to share.
+    #[inline]
     pub fn from_slice(bytes: &'a [u8]) -> Reader<'a> {
         Reader { cur: bytes, piece: None, next: &[], cur_end: bytes.len(), len: bytes.len(), what: "bytes" }
     }
@@ -74,6 +76,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Everything must have been read.
+    #[inline]
     pub fn finish(&self) -> Result<(), DecodeError> {
         match self.remaining() {
             0 => Ok(()),
@@ -97,6 +100,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Makes the next piece the current one, once this one is read.
+    #[inline]
     fn advance(&mut self) {
         debug_assert!(self.cur.is_empty());
         if let Some((first, next)) = self.next.split_first() {
@@ -187,7 +191,34 @@ impl<'a> Reader<'a> {
     }
 
     /// `len` bytes as a rope that shares the input's pieces.
+    #[inline(always)]
     pub fn take_rope(&mut self, len: usize) -> Result<Rope, DecodeError> {
+        if len == 0 {
+            return Ok(Rope::new());
+        }
+        match self.take_piece(len) {
+            Some(piece) => Ok(Rope::from(piece)),
+            None => self.take_pieces(len),
+        }
+    }
+
+    /// `len` bytes, if they lie in one piece that can be shared.
+    #[inline(always)]
+    fn take_piece(&mut self, len: usize) -> Option<Bytes> {
+        if self.cur.is_empty() {
+            self.advance();
+        }
+        let (piece, rest) = (self.piece?, self.cur.get(len..)?);
+        let start = piece.len() - self.cur.len();
+        self.cur = rest;
+        if rest.is_empty() {
+            self.advance();
+        }
+        Some(if len == piece.len() { piece.clone() } else { piece.slice(start..start + len) })
+    }
+
+    #[inline(never)]
+    fn take_pieces(&mut self, len: usize) -> Result<Rope, DecodeError> {
         if self.remaining() < len {
             return Err(self.truncated(len));
         }
@@ -226,7 +257,14 @@ impl<'a> Reader<'a> {
     }
 
     /// Skips `len` bytes.
+    #[inline]
     pub fn skip(&mut self, len: usize) -> Result<(), DecodeError> {
+        let Some(rest) = self.cur.get(len..) else { return self.skip_across(len) };
+        self.cur = rest;
+        Ok(())
+    }
+
+    fn skip_across(&mut self, len: usize) -> Result<(), DecodeError> {
         if self.remaining() < len {
             return Err(self.truncated(len));
         }
@@ -430,11 +468,34 @@ impl<'a> Reader<'a> {
     }
 
     /// Nullable `records`: a rope that shares the input's pieces.
+    #[inline(never)]
     pub fn records_opt(&mut self, flexible: bool) -> Result<Option<Rope>, DecodeError> {
         match self.long_len(flexible)? {
             Some(len) => self.take_rope(len).map(Some),
             None => Ok(None),
         }
+    }
+
+    /// Compact `records` that are not null. `None`: they are, or cannot be read.
+    #[inline(always)]
+    pub(crate) fn usual_records(&mut self) -> Option<Rope> {
+        let len = match self.cur {
+            // The length of a usual batch.
+            [low @ 0x80..=0xff, high @ 1..0x80, rest @ ..] => {
+                self.cur = rest;
+                (usize::from(low & 0x7f) | usize::from(*high) << 7) - 1
+            }
+            _ => self.long_len(true).ok()??,
+        };
+        self.take_rope(len).ok()
+    }
+
+    /// The next `N` bytes, where they lie. `None`: they do not lie in the current piece.
+    #[inline(always)]
+    pub(crate) fn in_place<const N: usize>(&mut self) -> Option<&'a [u8; N]> {
+        let (head, rest) = self.cur.split_first_chunk()?;
+        self.cur = rest;
+        Some(head)
     }
 
     /// The number of elements of an array, of which each takes at least `smallest` bytes; none if it is null.

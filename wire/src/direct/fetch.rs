@@ -61,6 +61,7 @@ const HEAD: usize = 21;
 const REPLICA: [u8; 3] = [1, 1, 13];
 
 impl Ask {
+    #[inline(always)]
     fn read(b: &[u8; ASK]) -> Ask {
         Ask {
             partition: i32::from_be_bytes(at(b, 0)),
@@ -72,6 +73,7 @@ impl Ask {
         }
     }
 
+    #[inline(always)]
     fn to_bytes(self) -> [u8; ASK] {
         let mut b = [0; ASK];
         b[0..4].copy_from_slice(&self.partition.to_be_bytes());
@@ -96,6 +98,7 @@ pub struct Request<'a> {
 
 impl<'a> Request<'a> {
     /// Reads a request without its header. What follows it is ignored, as the general way does.
+    #[inline(always)]
     pub fn read(mut body: &'a [u8]) -> Option<Request<'a>> {
         let head: &[u8; HEAD] = take(&mut body)?;
         let (mut topic_id, mut asks): (_, &[[u8; ASK]]) = (Uuid::ZERO, &[]);
@@ -210,59 +213,70 @@ const ANSWER: usize = 4 + 1 + 4 + 2 + 4;
 const NOBODY: [u8; 4] = [0xff; 4];
 
 /// An answer that names at most one topic, and no error, aborted transaction or preferred replica.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Response {
     /// The fetch session.
     pub session_id: i32,
     /// The topic; zero if none is named.
     pub topic_id: Uuid,
     /// What it says of its partitions, in its order.
-    pub partitions: SmallVec<[Partition; 1]>,
+    pub partitions: SmallVec<[Partition; 2]>,
 }
 
 impl Response {
     /// Reads an answer without its header. Nothing may follow it.
-    pub fn read(r: &mut Reader<'_>) -> Option<Response> {
-        let head: [u8; 11] = r.fixed().ok()?;
-        let session_id = i32::from_be_bytes(at(&head, 6));
-        let mut response = Response { session_id, topic_id: Uuid::ZERO, partitions: SmallVec::new() };
-        if at(&head, 4) != [0, 0] {
+    ///
+    /// It is read into an empty answer of the caller, since moving one costs as much as reading it.
+    pub fn read(&mut self, r: &mut Reader<'_>) -> Option<&mut Response> {
+        let head: &[u8; 11] = r.in_place()?;
+        self.session_id = i32::from_be_bytes(at(head, 6));
+        if at(head, 4) != [0, 0] {
             return None;
         }
         if head[10] == 2 {
-            let topic: [u8; 17] = r.fixed().ok()?;
-            response.topic_id = Uuid(at(&topic, 0));
+            let topic: &[u8; 17] = r.in_place()?;
+            self.topic_id = Uuid(at(topic, 0));
             let count = usize::from(topic[16]).checked_sub(1).filter(|count| *count <= MOST)?;
-            response.partitions.reserve_exact(count.min(r.remaining() / PARTITION));
             for _ in 0..count {
-                response.partitions.push(Partition::read(r)?);
+                self.partitions.push(Partition::read(r)?);
             }
-            if r.u8().ok()? != 0 {
+            if *r.in_place()? != [0] {
                 return None;
             }
         } else if head[10] != 1 {
             return None;
         }
-        (r.u8().ok()? == 0 && r.remaining() == 0).then_some(response)
+        (*r.in_place()? == [0] && r.remaining() == 0).then_some(self)
     }
 }
 
 impl Partition {
+    #[inline(always)]
     fn read(r: &mut Reader<'_>) -> Option<Partition> {
-        let b: [u8; PARTITION] = r.fixed().ok()?;
+        let b: &[u8; PARTITION] = r.in_place()?;
         // Transactions that were aborted are none, or not told.
-        if at(&b, 4) != [0, 0] || b[30] > 1 || at(&b, 31) != NOBODY {
+        if at(b, 4) != [0, 0] || b[30] > 1 || at(b, 31) != NOBODY {
             return None;
         }
-        let records = r.records_opt(true).ok()??;
-        (r.u8().ok()? == 0).then(|| Partition {
-            index: i32::from_be_bytes(at(&b, 0)),
-            high_watermark: i64::from_be_bytes(at(&b, 6)),
-            last_stable_offset: i64::from_be_bytes(at(&b, 14)),
-            log_start_offset: i64::from_be_bytes(at(&b, 22)),
+        let records = r.usual_records()?;
+        (*r.in_place()? == [0]).then(|| Partition {
+            index: i32::from_be_bytes(at(b, 0)),
+            high_watermark: i64::from_be_bytes(at(b, 6)),
+            last_stable_offset: i64::from_be_bytes(at(b, 14)),
+            log_start_offset: i64::from_be_bytes(at(b, 22)),
             records,
         })
     }
+}
+
+/// The answer of a session that has nothing to tell, with its size before it.
+pub fn empty_response(correlation_id: i32, session_id: i32) -> Rope {
+    let mut b = [0; 4 + ANSWER + 2];
+    b[3] = ANSWER as u8 + 2;
+    b[4..8].copy_from_slice(&correlation_id.to_be_bytes());
+    b[15..19].copy_from_slice(&session_id.to_be_bytes());
+    b[19] = 1;
+    Rope::from(Bytes::copy_from_slice(&b))
 }
 
 /// Writes the answer to a request of a correlation id.
@@ -271,6 +285,7 @@ pub struct ResponseWriter(RecordsFrame);
 impl ResponseWriter {
     /// An answer that says something of as many partitions of a topic as there are `lengths`, which are those of their
     /// records. `None` if these are too many, or none.
+    #[inline(always)]
     pub fn new(
         correlation_id: i32,
         session_id: i32,
@@ -294,6 +309,7 @@ impl ResponseWriter {
 
     /// The next partition. `committed` says that the request wants only committed transactions: then it is told that
     /// none of the records belongs to one that was aborted.
+    #[inline(always)]
     pub fn partition(&mut self, partition: Partition, committed: bool) {
         let mut b = [0; PARTITION];
         b[0..4].copy_from_slice(&partition.index.to_be_bytes());
@@ -306,6 +322,7 @@ impl ResponseWriter {
     }
 
     /// The frame, with its size before it.
+    #[inline(always)]
     pub fn finish(self) -> Rope {
         self.0.finish()
     }

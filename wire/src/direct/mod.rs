@@ -13,6 +13,8 @@ mod records;
 
 use alloc::vec::Vec;
 
+use crate::api::ApiKey;
+
 /// The most partitions that a frame names here: the length of an array of so many takes one byte.
 pub const MOST: usize = 0x7e;
 
@@ -42,6 +44,37 @@ fn elements<'a, const N: usize>(left: &mut &'a [u8]) -> Option<&'a [[u8; N]]> {
     Some(all.as_chunks().0)
 }
 
+/// The header of a request, where it lies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Skimmed {
+    /// Fetch or Produce.
+    pub key: ApiKey,
+    /// The latest version.
+    pub version: i16,
+    /// What the answer will repeat.
+    pub correlation_id: i32,
+    /// Where the body begins.
+    pub body_at: usize,
+}
+
+/// Reads the header of a Fetch or a Produce of the latest version, whose client has a name in ASCII.
+#[inline(always)]
+pub fn skim(mut frame: &[u8]) -> Option<Skimmed> {
+    let fixed: &[u8; 10] = take(&mut frame)?;
+    let version = i16::from_be_bytes(at(fixed, 2));
+    let key = match version {
+        fetch::VERSION => ApiKey::Fetch,
+        produce::VERSION => ApiKey::Produce,
+        _ => return None,
+    };
+    let (client_id, rest) =
+        frame.split_at_checked(usize::try_from(i16::from_be_bytes(at(fixed, 8))).ok()?)?;
+    let is_usual =
+        i16::from_be_bytes(at(fixed, 0)) == key as i16 && rest.first() == Some(&0) && client_id.is_ascii();
+    let (correlation_id, body_at) = (i32::from_be_bytes(at(fixed, 4)), fixed.len() + client_id.len() + 1);
+    is_usual.then_some(Skimmed { key, version, correlation_id, body_at })
+}
+
 /// What a request begins with: its API, its version, and who asks.
 #[derive(Clone, Copy, Debug)]
 struct Header<'a> {
@@ -56,11 +89,14 @@ impl Header<'_> {
         2 + 2 + 4 + 2 + self.client_id.len() + 1
     }
 
+    #[inline(always)]
     fn write(&self, buf: &mut Vec<u8>) {
-        buf.extend_from_slice(&self.key.to_be_bytes());
-        buf.extend_from_slice(&self.version.to_be_bytes());
-        buf.extend_from_slice(&self.correlation_id.to_be_bytes());
-        buf.extend_from_slice(&(self.client_id.len() as i16).to_be_bytes());
+        let mut b = [0; 10];
+        b[0..2].copy_from_slice(&self.key.to_be_bytes());
+        b[2..4].copy_from_slice(&self.version.to_be_bytes());
+        b[4..8].copy_from_slice(&self.correlation_id.to_be_bytes());
+        b[8..10].copy_from_slice(&(self.client_id.len() as i16).to_be_bytes());
+        buf.extend_from_slice(&b);
         buf.extend_from_slice(self.client_id.as_bytes());
         buf.push(0);
     }

@@ -37,38 +37,39 @@ pub struct Request {
     /// The topic.
     pub topic_id: Uuid,
     /// Its partitions, in the request's order.
-    pub parts: SmallVec<[Part; 1]>,
+    pub parts: SmallVec<[Part; 2]>,
 }
 
 impl Request {
     /// Reads a request without its header. What follows it is ignored, as the general way does.
+    #[inline(always)]
     pub fn read(r: &mut Reader<'_>) -> Option<Request> {
-        let b: [u8; HEAD + 17] = r.fixed().ok()?;
+        let b: &[u8; HEAD + 17] = r.in_place()?;
         if b[0] != 0 || b[7] != 2 {
             return None;
         }
         let mut request = Request {
-            acks: i16::from_be_bytes(at(&b, 1)),
-            timeout_ms: i32::from_be_bytes(at(&b, 3)),
-            topic_id: Uuid(at(&b, 8)),
+            acks: i16::from_be_bytes(at(b, 1)),
+            timeout_ms: i32::from_be_bytes(at(b, 3)),
+            topic_id: Uuid(at(b, 8)),
             parts: SmallVec::new(),
         };
         let count = usize::from(b[24]).checked_sub(1).filter(|count| *count <= MOST)?;
-        request.parts.reserve_exact(count.min(r.remaining() / 6));
         for _ in 0..count {
-            let index = r.i32().ok()?;
-            let records = r.records_opt(true).ok()??;
+            let index = i32::from_be_bytes(*r.in_place()?);
+            let records = r.usual_records()?;
             request.parts.push(Part { index, records });
-            if r.u8().ok()? != 0 {
+            if *r.in_place()? != [0] {
                 return None;
             }
         }
-        (r.fixed().ok()? == [0, 0]).then_some(request)
+        (*r.in_place()? == [0, 0]).then_some(request)
     }
 }
 
-/// A request as a frame, with its size before it. `None` if it names too many partitions, or none.
-pub fn request(correlation_id: i32, client_id: &str, request: Request) -> Option<Rope> {
+/// A request as a frame, with its size before it; its records are taken out.
+/// `None` if it names too many partitions, or none.
+pub fn request(correlation_id: i32, client_id: &str, request: &mut Request) -> Option<Rope> {
     let count = request.parts.len();
     if !(1..=MOST).contains(&count) || client_id.len() > i16::MAX as usize {
         return None;
@@ -84,8 +85,8 @@ pub fn request(correlation_id: i32, client_id: &str, request: Request) -> Option
     b[8..24].copy_from_slice(&request.topic_id.0);
     b[24] = count as u8 + 1;
     frame.buf().extend_from_slice(&b);
-    for part in request.parts {
-        frame.partition(&part.index.to_be_bytes(), part.records);
+    for part in &mut request.parts {
+        frame.partition(&part.index.to_be_bytes(), core::mem::take(&mut part.records));
     }
     Some(frame.finish())
 }
@@ -108,6 +109,7 @@ const APPENDED: usize = 33;
 const NO_ERROR: [u8; 3] = [1, 0, 0];
 
 impl Appended {
+    #[inline(always)]
     fn read(b: &[u8; APPENDED]) -> Appended {
         Appended {
             index: i32::from_be_bytes(at(b, 0)),
@@ -117,6 +119,7 @@ impl Appended {
         }
     }
 
+    #[inline(always)]
     fn to_bytes(self) -> [u8; APPENDED] {
         let mut b = [0; APPENDED];
         b[0..4].copy_from_slice(&self.index.to_be_bytes());

@@ -12,7 +12,10 @@ use crate::rope::Rope;
 /// Behind the records of a partition stands the number of its tagged fields, and behind the last partition that of the
 /// topic's and of the message's. There are none: these zeros are written with what follows them.
 pub(super) struct RecordsFrame {
-    rope: Rope,
+    /// What lies before `buf`.
+    pieces: Vec<Bytes>,
+    /// Of the whole frame, with its size before it.
+    len: usize,
     buf: Vec<u8>,
     /// A partition was written, and its zero was not.
     owes_zero: bool,
@@ -23,21 +26,23 @@ const ZEROS: &[u8] = &[0; 3];
 impl RecordsFrame {
     /// A frame that begins with `head` bytes, and has `each` before the records of every partition. `None` if it would be
     /// too large for a frame.
+    #[inline(always)]
     pub fn new(head: usize, each: usize, lengths: impl Iterator<Item = usize>) -> Option<RecordsFrame> {
         // All of the frame, and what of it comes before the first records that are shared.
-        let (mut size, mut first, mut shared) = (head, head, false);
+        let (mut size, mut first, mut shared) = (head, head, 0);
         for len in lengths {
             let before = each + uvarint_size(len + 1);
             size += before + len + 1;
-            if !shared {
-                shared = len >= SHARE_FROM;
-                first += if shared { before } else { before + len + 1 };
+            if shared == 0 {
+                first += if len >= SHARE_FROM { before } else { before + len + 1 };
             }
+            shared += usize::from(len >= SHARE_FROM);
         }
         size += 2;
-        let mut buf = Vec::with_capacity(4 + if shared { first } else { first + 2 });
+        let mut buf = Vec::with_capacity(4 + if shared > 0 { first } else { first + 2 });
         buf.extend_from_slice(&i32::try_from(size).ok()?.to_be_bytes());
-        Some(RecordsFrame { rope: Rope::new(), buf, owes_zero: false })
+        let pieces = if shared > 0 { Vec::with_capacity(2 * shared + 1) } else { Vec::new() };
+        Some(RecordsFrame { pieces, len: 4 + size, buf, owes_zero: false })
     }
 
     /// What is written next.
@@ -46,12 +51,13 @@ impl RecordsFrame {
     }
 
     /// A partition: its other fields, then its records.
+    #[inline(always)]
     pub fn partition(&mut self, fields: &[u8], records: Rope) {
         let is_shared = records.len() >= SHARE_FROM;
         if self.buf.capacity() == 0 {
             // Behind shared records: exactly what comes before the next ones, or to the end.
             let size = 1 + fields.len() + uvarint_size(records.len() + 1);
-            self.buf.reserve_exact(if is_shared { size } else { size + records.len() + ZEROS.len() });
+            self.buf = Vec::with_capacity(if is_shared { size } else { size + records.len() + ZEROS.len() });
         }
         if core::mem::replace(&mut self.owes_zero, true) {
             self.buf.push(0);
@@ -61,29 +67,41 @@ impl RecordsFrame {
         if !is_shared {
             records.pieces().iter().for_each(|piece| self.buf.extend_from_slice(piece));
         } else {
-            self.rope.push(Bytes::from(core::mem::take(&mut self.buf)));
-            self.rope.append(records);
+            self.pieces.push(Bytes::from(core::mem::take(&mut self.buf)));
+            records.move_to(&mut self.pieces);
         }
     }
 
     /// The frame.
+    #[inline(always)]
     pub fn finish(mut self) -> Rope {
         if self.buf.is_empty() {
-            self.rope.push(Bytes::from_static(ZEROS));
+            self.pieces.push(Bytes::from_static(ZEROS));
         } else {
             self.buf.extend_from_slice(if self.owes_zero { ZEROS } else { &ZEROS[..2] });
-            self.rope.push(Bytes::from(self.buf));
+            if self.pieces.is_empty() {
+                return Rope::from(Bytes::from(self.buf));
+            }
+            self.pieces.push(Bytes::from(self.buf));
         }
-        self.rope
+        Rope::of(self.pieces, self.len)
     }
 }
 
+#[inline]
 fn uvarint_size(value: usize) -> usize {
-    let bits = usize::BITS - (value | 1).leading_zeros();
-    bits.div_ceil(7) as usize
+    match value {
+        ..0x80 => 1,
+        0x80..0x4000 => 2,
+        _ => (usize::BITS - value.leading_zeros()).div_ceil(7) as usize,
+    }
 }
 
+#[inline(always)]
 fn push_uvarint(buf: &mut Vec<u8>, mut value: u32) {
+    if let 0x80..0x4000 = value {
+        return buf.extend_from_slice(&[value as u8 | 0x80, (value >> 7) as u8]);
+    }
     while value >= 0x80 {
         buf.push(value as u8 | 0x80);
         value >>= 7;

@@ -98,6 +98,14 @@ impl<K: Ord, V> SortedMap<K, V> {
     where
         K: Borrow<Q>,
     {
+        // Among the ids of a few nodes, going through them takes half of what halving takes.
+        if size_of::<K>() <= size_of::<u64>() && self.entries.len() <= 4 {
+            let mut places = self.entries.iter().map(|(other, _)| other.borrow()).enumerate();
+            return match places.find(|(_, other)| *other >= key) {
+                Some((at, other)) if other == key => Ok(at),
+                behind => Err(behind.map_or(self.entries.len(), |(at, _)| at)),
+            };
+        }
         self.entries.binary_search_by(|(other, _)| other.borrow().cmp(key))
     }
 
@@ -164,6 +172,27 @@ impl<K: Ord, V> SortedMap<K, V> {
     pub fn entry(&mut self, key: K) -> Entry<'_, K, V> {
         let place = self.find_to_insert(&key);
         Entry { map: self, key, place }
+    }
+
+    /// `entry(key).or_default()` for a key that is nearly always there.
+    #[inline(always)]
+    pub fn get_or_default(&mut self, key: K) -> &mut V
+    where
+        V: Default,
+    {
+        match self.find(&key) {
+            Ok(at) => &mut self.entries[at].1,
+            Err(at) => self.insert_default(at, key),
+        }
+    }
+
+    #[cold]
+    fn insert_default(&mut self, at: usize, key: K) -> &mut V
+    where
+        V: Default,
+    {
+        self.entries.insert(at, (key, V::default()));
+        &mut self.entries[at].1
     }
 
     /// The entries whose keys are in `range`.

@@ -6,9 +6,11 @@
 //! moves those behind it, so a map that grows without end, or from which the first entry is taken again and again, is
 //! better off as a `BTreeMap`.
 
+mod due;
 mod map;
 mod set;
 
+pub use due::DueSet;
 pub use map::{Entry, Iter, IterMut, SortedMap};
 pub use set::SortedSet;
 

@@ -106,6 +106,10 @@ impl<K: Ord> SortedSet<K> {
     where
         K: Borrow<Q>,
     {
+        // A set of one, as many are, needs neither a search nor a move.
+        if self.keys.last()?.borrow() == key {
+            return self.keys.pop();
+        }
         self.find(key).ok().map(|at| self.keys.remove(at))
     }
 

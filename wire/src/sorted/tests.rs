@@ -5,9 +5,23 @@ use alloc::vec::Vec;
 
 use proptest::prelude::*;
 
-use super::{SortedMap, SortedSet};
+use super::{DueSet, SortedMap, SortedSet};
 
 proptest! {
+    #[test]
+    fn what_is_due_first_is_what_a_tree_has_first(steps in prop::collection::vec((0..6u8, 0..40u8), 0..200)) {
+        let (mut due, mut tree) = (DueSet::default(), BTreeSet::new());
+        for (what, key) in steps {
+            match what {
+                0..=2 => _ = (due.insert(key), tree.insert(key)),
+                3..=4 => prop_assert_eq!(due.remove(&key), tree.remove(&key)),
+                _ => prop_assert_eq!(due.pop_first(), tree.pop_first()),
+            }
+            prop_assert_eq!(due.first(), tree.first());
+        }
+        prop_assert!(core::iter::from_fn(|| due.pop_first()).eq(tree));
+    }
+
     #[test]
     fn a_map_answers_as_a_tree_does(steps in prop::collection::vec((0..8u8, 0..24u8, any::<u16>()), 0..120)) {
         let (mut map, mut tree) = (SortedMap::new(), BTreeMap::new());

@@ -222,8 +222,7 @@ impl Cluster {
     pub fn token(&mut self, key: ApiKey, version: i16) -> RequestToken {
         let conn = self.out.next_conn();
         self.net.accepted(self.now, conn, Listener::Controller, "10.0.0.1".to_string());
-        let arrived = self.net.frame(self.now, &mut self.out, conn, Rope::new());
-        drop(arrived);
+        let _ = self.net.frame(self.now, &mut self.out, conn, &mut Rope::new());
         RequestToken { conn, listener: Listener::Controller, key, version, correlation_id: 1, envelope: None }
     }
 

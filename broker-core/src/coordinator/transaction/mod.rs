@@ -130,7 +130,7 @@ impl TransactionCoordinator {
         replicas: &mut ReplicaManager,
         image: &MetadataImage,
     ) -> bool {
-        if self.loading.is_empty() && self.waiting.is_empty() || self.stopped {
+        if self.is_idle() {
             return false;
         }
         let mut added = Vec::new();
@@ -157,6 +157,11 @@ impl TransactionCoordinator {
             self.settle(ctx, added);
         }
         moved
+    }
+
+    /// Whether no partition waits for its log or for a commit.
+    pub fn is_idle(&self) -> bool {
+        self.loading.is_empty() && self.waiting.is_empty() || self.stopped
     }
 
     /// Nothing is written any more.

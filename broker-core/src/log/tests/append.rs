@@ -10,7 +10,8 @@ use wire::error::ErrorCode;
 fn a_leader_stamps_sixteen_bytes_and_shares_the_rest() {
     let mut bench = Bench::new(LogConfig::default());
     let first = batch(3, 10, t(0));
-    let second = batch(2, 10, t(1));
+    // A batch below 1 KiB is copied instead.
+    let second = batch(2, 600, t(1));
     assert_eq!(bench.append(1, &first, 4).unwrap().base_offset, 0);
     let info = bench.append(1, &second, 4).unwrap();
     assert_eq!((info.base_offset, info.last_offset, info.max_timestamp), (3, 4, t(1) + 1));

@@ -415,14 +415,14 @@ impl Lab {
         host.armed = None;
         let due = host.node.as_ref().and_then(Node::deadline);
         match due {
-            Some((due, _)) if due.0 <= self.now => self.give(name, Input::Timer),
+            Some(due) if due.0 <= self.now => self.give(name, Input::Timer),
             _ => self.arm(name),
         }
     }
 
     fn arm(&mut self, name: &str) {
         let host = self.hosts.get_mut(name).unwrap();
-        let Some((due, _)) = host.node.as_ref().and_then(Node::deadline) else { return };
+        let Some(due) = host.node.as_ref().and_then(Node::deadline) else { return };
         let due = due.0.max(self.now);
         if host.armed.is_none_or(|armed| due < armed) {
             host.armed = Some(due);

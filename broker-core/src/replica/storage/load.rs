@@ -13,7 +13,7 @@ use crate::ctx::Ctx;
 use crate::disk::Disk;
 use crate::event::{Event, TopicPartition};
 use crate::io::Outputs;
-use crate::log::{Log, LogDir, LogError, PartitionDir, PartitionDirKind};
+use crate::log::{Log, LogConfig, LogDir, LogError, PartitionDir, PartitionDirKind};
 
 /// Directories of partitions, by their names.
 #[derive(Clone, Debug)]
@@ -109,11 +109,12 @@ impl ReplicaManager {
     fn load_logs(&mut self, at: usize, names: &[String], with: &mut Loader<'_>) -> Result<(), LogError> {
         // A sync that failed may have taken it offline since its names were read.
         let Some(log_dir) = self.storage.dirs[at].log_dir.clone() else { return Ok(()) };
+        let config = with.config.log_config(Dynamic::default());
         for found in log_dir.partitions(names, with.disk)? {
             match found.kind {
-                PartitionDirKind::Current => self.load_log(at, &log_dir, found, with)?,
+                PartitionDirKind::Current => self.load_log(at, &log_dir, found, config.clone(), with)?,
                 PartitionDirKind::Deleted => {
-                    let delay = with.config.log_config(Dynamic::default()).file_delete_delay_ms;
+                    let delay = config.file_delete_delay_ms;
                     let due = with.now.mono.plus_millis(delay.max(0) as u64);
                     self.bury(at, due, Dead::Path(found.path));
                 }
@@ -128,9 +129,9 @@ impl ReplicaManager {
         at: usize,
         log_dir: &LogDir,
         found: PartitionDir,
+        config: LogConfig,
         with: &mut Loader<'_>,
     ) -> Result<(), LogError> {
-        let config = with.config.log_config(Dynamic::default());
         let state = log_dir.load_state(&found.topic, found.partition);
         let (mut log, recovered) = Log::open(&found.path, config, state, with.now, with.disk, with.codecs)?;
         log.set_cleaned_to(log_dir.cleaner_offset(&found.topic, found.partition));

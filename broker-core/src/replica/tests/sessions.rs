@@ -141,12 +141,12 @@ fn entries_are_found_forgotten_and_kept_in_order() {
     s.move_to_end(s.find(topic, 1).unwrap());
     let mut dirty = Vec::new();
     s.dirty_in_order(&mut dirty);
-    let order: Vec<i32> = dirty.iter().map(|at| s.entry(*at).wanted.partition).collect();
+    let order: Vec<i32> = dirty.iter().map(|read| s.entry(read.entry).wanted.partition).collect();
     assert_eq!(order[..3], [3, 5, 7]);
     assert_eq!(order[49], 1);
-    s.clean(|_, e| e.wanted.partition > 90);
+    s.clean(|e| e.wanted.partition > 90);
     dirty.clear();
     s.dirty_in_order(&mut dirty);
     assert_eq!(dirty.len(), 5);
-    assert!(!s.mark(dirty[0]) && s.mark(s.find(topic, 3).unwrap()));
+    assert!(!s.mark(dirty[0].entry) && s.mark(s.find(topic, 3).unwrap()));
 }

@@ -14,6 +14,9 @@ use crate::Rng;
 use crate::event::TopicPartition;
 use crate::metadata::{Metadata, TopicIndex};
 
+/// What a new batch sets aside at least: growing it costs more than a few records do.
+const LEAST_ROOM: usize = 1_024;
+
 impl Accumulator {
     /// Adds a record of a topic whose partitions are known. The partition that it went to.
     pub fn append(
@@ -39,6 +42,33 @@ impl Accumulator {
         Ok(partition)
     }
 
+    /// Adds a record of at most `most` bytes and without headers, if nothing follows from it: its batch is open and will
+    /// not be full, and the partitioner stays where it is. The partition that it went to.
+    #[inline(always)]
+    pub fn append_to_open(
+        &mut self,
+        topic: TopicIndex,
+        partitions: usize,
+        record: &NewRecord<'_>,
+        most: usize,
+    ) -> Option<i32> {
+        let topic = self.topics.get_mut(topic.0 as usize)?;
+        let (partition, sticks) = match (record.partition, record.key) {
+            (Some(partition), _) => (partition, false),
+            _ if self.round_robin => return None,
+            (None, Some(key)) if !self.ignore_keys => (partition_for_key(key, partitions), false),
+            _ => (topic.sticky.stays_for(most, self.batch_size)?, true),
+        };
+        let place = usize::try_from(partition).ok().filter(|place| *place < partitions)?;
+        let at = (*topic.slots.get(place)?)?;
+        let appended =
+            self.slots[at.0 as usize].queue.back_mut()?.append_with_room(self.codec, record, most)?;
+        if sticks {
+            topic.sticky.count(appended);
+        }
+        Some(partition)
+    }
+
     fn append_to(
         &mut self,
         now: Instant,
@@ -57,15 +87,16 @@ impl Accumulator {
                 return Ok(appended);
             }
         }
-        let limit = self.batch_size.max(record.size_upper_bound());
+        let alone = record.size_upper_bound();
+        let limit = self.batch_size.max(alone);
         let available = self.buffer_memory - self.memory_used;
         if limit as u64 > available {
             self.reschedule(at);
             return Err(Exhausted { wanted: limit, available });
         }
         let slot = self.slot(at);
-        let capacity = (slot.last_size + 64).clamp(record.size_upper_bound(), limit);
-        let mut batch = ProducerBatch::new(self.next_id, now, limit, capacity, slot.last_count + 1);
+        let capacity = (slot.last_size + slot.last_size / 2).max(LEAST_ROOM).clamp(alone, limit);
+        let mut batch = ProducerBatch::new(self.next_id, now, limit, capacity, slot.last_count + 8);
         let appended = batch.try_append(codec, ratio, record).expect("an empty batch takes a record");
         self.next_id += 1;
         self.memory_used += limit as u64;
@@ -130,6 +161,8 @@ impl Accumulator {
         slot.queue.back().is_none_or(|last| last.is_full(self.codec, self.ratio(slot.topic)))
     }
 
+    #[cold]
+    #[inline(never)]
     fn loads(&self, now: Instant, topic: TopicIndex, metadata: &Metadata) -> Vec<Load> {
         let slots = &self.topics[topic.0 as usize].slots;
         let partitions = &metadata.topic(topic).partitions;
@@ -178,7 +211,7 @@ impl Accumulator {
             topic,
             partition: TopicPartition { topic: metadata.topic(topic).name.clone(), partition },
             queue: VecDeque::new(),
-            in_flight: Vec::new(),
+            in_flight: VecDeque::new(),
             sequences: Sequences::default(),
             muted: false,
             node: None,

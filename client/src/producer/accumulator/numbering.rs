@@ -1,6 +1,7 @@
 //! Sequence numbers and transactions: under which identity batches are numbered, which partitions have joined, and what
 //! follows from a batch that was given up.
 
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use wire::sorted::SortedSet;
@@ -117,7 +118,7 @@ impl Accumulator {
         let slot = &mut self.slots[at.0 as usize];
         let Slot { in_flight, queue, sequences, .. } = slot;
         let numbered = queue.iter_mut().filter(|batch| batch.has_sequence());
-        let mut batches: Vec<&mut ProducerBatch> = in_flight.iter_mut().chain(numbered).collect();
+        let mut batches: Vec<_> = in_flight.iter_mut().chain(numbered).collect();
         batches.sort_by_key(|batch| core::cmp::Reverse(sequences.age(batch)));
         sequences.begin(identity);
         for batch in batches {
@@ -140,7 +141,7 @@ impl Slot {
 
     /// Whether some batch that was sent has no outcome yet.
     fn has_numbered(&self) -> bool {
-        !self.in_flight.is_empty() || self.queue.front().is_some_and(ProducerBatch::has_sequence)
+        !self.in_flight.is_empty() || self.queue.front().is_some_and(|batch| batch.has_sequence())
     }
 
     /// Where in its queue the first batch is that was never sent.
@@ -149,12 +150,12 @@ impl Slot {
     }
 
     /// Puts a batch before those that were never sent, and behind those that were sent before it.
-    pub(super) fn put_back(&mut self, batch: ProducerBatch) {
+    pub(super) fn put_back(&mut self, batch: Box<ProducerBatch>) {
         let sequences = &self.sequences;
-        let earlier = |other: &&ProducerBatch| {
+        let earlier = |other: &ProducerBatch| {
             batch.has_sequence() && other.has_sequence() && sequences.age(other) > sequences.age(&batch)
         };
-        let position = self.queue.iter().take_while(earlier).count();
+        let position = self.queue.iter().take_while(|other| earlier(other)).count();
         self.queue.insert(position, batch);
     }
 }

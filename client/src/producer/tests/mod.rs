@@ -2,6 +2,7 @@
 
 mod idempotence;
 mod transactions;
+mod ways;
 
 use alloc::boxed::Box;
 use alloc::vec;

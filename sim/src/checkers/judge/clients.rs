@@ -25,8 +25,15 @@ pub struct Who {
 
 const NOT_READ: FinalRead = FinalRead { start: 0, end: 0, complete: false };
 
+/// The messages of the scenario's producers among records, with their offsets.
+fn messages(records: &[PolledRecord]) -> impl Iterator<Item = (i64, Message)> + Clone {
+    let known = records.iter().filter(|r| r.message.client != MessageId::FOREIGN);
+    known.map(|r| (r.offset, Message { client: r.message.client, number: r.message.number }))
+}
+
 impl Judge {
     /// Hears what a client said.
+    #[inline(always)]
     pub fn client_event(&mut self, who: Who, event: &ClientEvent) {
         match event {
             ClientEvent::BatchAcked { partition, base_offset, records } => {
@@ -98,6 +105,7 @@ impl Judge {
         }
     }
 
+    #[inline(never)]
     fn acked(&mut self, at: PartitionIndex, base: i64, producer: u32, records: &Arc<[Made]>) {
         if self.unchecked {
             return;
@@ -105,6 +113,7 @@ impl Judge {
         self.history.acked(at, base, producer, records.iter().map(|made| made.number as u32));
     }
 
+    #[inline(never)]
     fn polled(&mut self, who: Who, polled: &Polled) {
         let (topic, partition) = (&polled.partition.topic, polled.partition.partition);
         let at = self.history.partition(topic, partition);
@@ -129,10 +138,7 @@ impl Judge {
         if self.unchecked {
             return;
         }
-        for record in polled.records.iter().filter(|r| r.message.client != MessageId::FOREIGN) {
-            let message = Message { client: record.message.client, number: record.message.number };
-            self.history.read(at, record.offset, message);
-        }
+        self.history.read_all(at, messages(&polled.records));
     }
 
     /// Hears what the reader at the end said.
@@ -163,10 +169,7 @@ impl Judge {
                 self.transactions.read(at, record.offset, Reader::Final, None);
             }
         }
-        for record in records.iter().filter(|r| r.message.client != MessageId::FOREIGN) {
-            let message = Message { client: record.message.client, number: record.message.number };
-            self.history.finally_read(at, record.offset, message);
-        }
+        self.history.finally_read_all(at, messages(records));
     }
 
     /// A partition holds these records now: as if the reader at the end had read it.

@@ -60,6 +60,17 @@ impl Judge {
         self.promise.topic_deleted(topic);
     }
 
+    /// Hears that a log has grown, or that its high watermark has moved: only the invariants of replicas care. Whether
+    /// one of them is broken.
+    #[inline(always)]
+    pub fn replication(&mut self, nodes: Nodes<'_>, id: i32, event: &Event) -> bool {
+        if !self.unchecked && !self.incarnations.is_past(id, event) {
+            self.look_at_settings(nodes);
+            self.replicas.hear(id, event);
+        }
+        self.replicas.is_broken()
+    }
+
     /// Hears what a node said of something that is there.
     pub fn node_event(&mut self, nodes: Nodes<'_>, id: i32, event: &Event) {
         self.look_at_settings(nodes);
@@ -78,12 +89,10 @@ impl Judge {
                 Event::BrokerRegistered { broker, broker_epoch, .. } => {
                     self.registered(nodes, id, *broker, *broker_epoch)
                 }
-                _ => {
-                    self.groups.hear(event);
-                    for anew in self.groups.take_anew() {
-                        self.promise.begins_anew(&anew.group, &anew.topic, anew.excuse);
-                    }
-                }
+                _ => self.groups.hear(event),
+            }
+            for anew in self.groups.take_anew() {
+                self.promise.begins_anew(&anew.group, &anew.topic, anew.excuse);
             }
         }
         match event {
@@ -144,12 +153,18 @@ impl Judge {
     }
 
     /// Which brokers have heard of settings that were changed. Once all have, only one that starts again may not.
+    #[inline]
     fn look_at_settings(&mut self, nodes: Nodes<'_>) {
-        let comings = Some(nodes.world.comings());
-        if self.asked == comings && !self.is_asking_around() {
+        if self.asked == Some(nodes.world.comings()) && !self.is_asking_around() {
             return;
         }
-        self.asked = comings;
+        self.ask_around(nodes);
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn ask_around(&mut self, nodes: Nodes<'_>) {
+        self.asked = Some(nodes.world.comings());
         if self.promise.raise.any() {
             let running = nodes.procs.keys().filter_map(|id| Some((*id, nodes.get(*id)?)));
             self.promise.raise.look(nodes.world.now(), running);
@@ -224,11 +239,18 @@ impl Judge {
     }
 
     /// Once all that happened is heard, what leaders take to be in sync is asked of them, if anything has changed.
+    #[inline]
     pub fn compare_isrs(&mut self, nodes: Nodes<'_>) -> bool {
         self.look_at_settings(nodes);
         if !self.replicas.has_touched() {
             return false;
         }
+        self.compare_touched(nodes)
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn compare_touched(&mut self, nodes: Nodes<'_>) -> bool {
         let incarnations = &self.incarnations;
         self.replicas.compare(|broker, at| {
             // Who still leads a topic that is gone says nothing of the next one of its name, whose epochs begin anew.

@@ -10,6 +10,7 @@ use broker_core::event::BatchMark;
 use super::state::Partition;
 
 /// A broker appended a batch.
+#[inline]
 pub fn appended(partition: &mut Partition, node: i32, mark: &BatchMark) -> Option<Seen> {
     let known = partition.batches.note(mark, node).filter(|known| !known.is(mark))?;
     if mark.base_offset < partition.cleaned && mark.last_offset == known.last_offset {

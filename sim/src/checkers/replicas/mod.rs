@@ -107,8 +107,23 @@ pub struct Replicas {
 
 type Found = Vec<Seen>;
 
+/// Notes what an invariant of a partition has seen. Nearly always that is nothing, and costs a branch.
+fn noting(breaches: &mut Vec<Breach>, at: &TopicPartition) -> impl FnMut(Option<Seen>) {
+    #[cold]
+    #[inline(never)]
+    fn note(breaches: &mut Vec<Breach>, at: &TopicPartition, seen: Seen) {
+        breaches.push(seen.on_partition(&at.topic, at.partition));
+    }
+    move |seen| {
+        if let Some(seen) = seen {
+            note(breaches, at, seen);
+        }
+    }
+}
+
 impl Replicas {
     /// Hears what a broker said.
+    #[inline(always)]
     pub fn hear(&mut self, node: i32, event: &Event) {
         match event {
             Event::RecordsAppended { partition, batches, as_leader, .. } => {
@@ -117,6 +132,14 @@ impl Replicas {
             Event::HighWatermarkAdvanced { partition, to, as_leader, .. } => {
                 self.watermark(node, partition, *to, *as_leader)
             }
+            _ => self.hear_change(node, event),
+        }
+    }
+
+    /// Hears what does not come with every batch.
+    #[inline(never)]
+    fn hear_change(&mut self, node: i32, event: &Event) {
+        match event {
             Event::LogFlushed { partition, up_to } => {
                 let replica = self.replica(node, partition);
                 replica.flushed = replica.flushed.max(*up_to).min(replica.log_end);
@@ -168,6 +191,11 @@ impl Replicas {
         self.topics.remove(topic);
         self.touched.retain(|at| at.topic != *topic);
         self.deleted.insert(topic.clone());
+    }
+
+    /// Whether a topic of this name was ever deleted.
+    pub fn was_deleted(&self, topic: &str) -> bool {
+        self.deleted.contains(topic)
     }
 
     /// Something happened to a broker's process or disk, besides what is told with the methods below.
@@ -255,7 +283,7 @@ impl Replicas {
             return;
         }
         let broken = consistent_read::read(self.partition(at), to);
-        self.broken(at, broken);
+        noting(&mut self.breaches, at)(broken);
     }
 
     /// Whether another broker leads a partition in a newer epoch than this one does.
@@ -331,7 +359,7 @@ impl Replicas {
     }
 
     fn replica(&mut self, node: i32, at: &TopicPartition) -> &mut Replica {
-        self.partition(at).replicas.entry(node).or_default()
+        self.partition(at).replica(node)
     }
 
     fn partition(&mut self, at: &TopicPartition) -> &mut Partition {
@@ -343,21 +371,20 @@ impl Replicas {
     }
 
     fn appended(&mut self, node: i32, at: &TopicPartition, batches: &[BatchMark], as_leader: bool) {
-        let mut found = Found::new();
-        let partition = self.partition(at);
+        let mut found = noting(&mut self.breaches, at);
+        let partition = self.topics.partition(at);
         for mark in batches {
-            let replica = partition.replicas.entry(node).or_default();
-            found.extend(monotonic_epoch::appended(replica, node, mark));
+            let replica = partition.replica(node);
+            found(monotonic_epoch::appended(replica, node, mark));
             replica.append(mark);
             let leads = replica.leads;
-            found.extend(log_matching::appended(partition, node, mark));
+            found(log_matching::appended(partition, node, mark));
             if as_leader && leads.is_some() && leads == partition.newest().map(|(epoch, _)| epoch) {
                 // A coordinator writes for its producers, and counts nothing for them.
                 let sequence = if at.topic.starts_with("__") { -1 } else { mark.sequence };
-                found.extend(partition.producers.appended(node, &BatchMark { sequence, ..*mark }));
+                found(partition.producers.appended(node, &BatchMark { sequence, ..*mark }));
             }
         }
-        self.broken(at, found);
     }
 
     fn truncated(&mut self, node: i32, at: &TopicPartition, to: i64) {
@@ -374,22 +401,21 @@ impl Replicas {
     }
 
     fn watermark(&mut self, node: i32, at: &TopicPartition, to: i64, as_leader: bool) {
-        let mut found = Found::new();
+        let mut found = noting(&mut self.breaches, at);
         let partition = self.topics.partition(at);
-        let replica = partition.replicas.entry(node).or_default();
+        let replica = partition.replica(node);
         let (log_end, leads) = (replica.log_end, replica.leads);
         let moved = valid_high_watermark::moved(node, replica.high_watermark, to, log_end, as_leader);
-        found.extend(moved);
+        found(moved);
         replica.high_watermark = to;
         if as_leader && to <= log_end {
-            found.extend(strong_isr::advanced(partition, &self.nodes, node, to));
+            found(strong_isr::advanced(partition, &self.nodes, node, to));
             // A leader of an older epoch commits nothing any more.
             if leads == partition.newest().map(|(epoch, _)| epoch) && to > partition.committed.end {
                 partition.committed.set(&partition.replicas[&node], to);
-                found.extend(leader_candidate_completeness::committed(partition, &self.nodes));
+                found(leader_candidate_completeness::committed(partition, &self.nodes));
             }
         }
-        self.broken(at, found);
     }
 
     fn became_leader(&mut self, node: i32, at: &TopicPartition, epoch: i32, start: i64, high_watermark: i64) {

@@ -146,6 +146,12 @@ impl Partition {
         self.leaders.last_key_value().map(|(epoch, node)| (*epoch, *node))
     }
 
+    /// A broker's replica; a new one is added.
+    #[inline(always)]
+    pub fn replica(&mut self, node: i32) -> &mut Replica {
+        self.replicas.get_or_default(node)
+    }
+
     /// Whether a replica holds everything that was committed: as far, and of the same leader epochs.
     pub fn has_committed(&self, node: i32) -> bool {
         self.committed.end <= self.log_start
@@ -183,14 +189,24 @@ impl Known {
 
 impl Batches {
     /// Notes what a broker appended, or gives what was known in its place.
+    #[inline(always)]
     pub fn note(&mut self, mark: &BatchMark, node: i32) -> Option<Known> {
         let BatchMark { base_offset, last_offset, epoch, size, crc, .. } = *mark;
         let new = Known { base_offset, last_offset, epoch, size, crc, node };
         let key = |known: &Known| (known.base_offset, known.epoch);
-        if self.0.back().is_none_or(|last| key(last) < key(&new)) {
-            self.0.push_back(new);
-            return None;
+        match self.0.back() {
+            Some(last) if key(last) == key(&new) => Some(*last),
+            Some(last) if key(last) > key(&new) => self.note_earlier(new),
+            _ => {
+                self.0.push_back(new);
+                None
+            }
         }
+    }
+
+    #[inline(never)]
+    fn note_earlier(&mut self, new: Known) -> Option<Known> {
+        let key = |known: &Known| (known.base_offset, known.epoch);
         // A follower that is in sync appends what its leader has just appended.
         for (behind, known) in self.0.iter().rev().take(8).enumerate() {
             match key(known).cmp(&key(&new)) {

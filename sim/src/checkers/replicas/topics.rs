@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use broker_core::event::TopicPartition;
+use wire::same_name;
 
 use super::state::Partition;
 
@@ -16,19 +17,28 @@ pub struct Topics {
 
 impl Topics {
     /// A partition; new ones are added.
+    #[inline(always)]
     pub fn partition(&mut self, at: &TopicPartition) -> &mut Partition {
-        if self.all.get(self.recent).is_none_or(|(name, _)| *name != at.topic) {
-            self.recent = self.find(&at.topic).unwrap_or_else(|place| {
-                self.all.insert(place, (at.topic.clone(), Vec::new()));
-                place
-            });
+        let is_there = |(name, partitions): &(Arc<str>, Vec<Partition>)| {
+            same_name(name.as_bytes(), at.topic.as_bytes()) && (at.partition as usize) < partitions.len()
+        };
+        if !self.all.get(self.recent).is_some_and(is_there) {
+            self.turn_to(at);
         }
+        &mut self.all[self.recent].1[at.partition as usize]
+    }
+
+    #[inline(never)]
+    fn turn_to(&mut self, at: &TopicPartition) {
+        self.recent = self.find(&at.topic).unwrap_or_else(|place| {
+            self.all.insert(place, (at.topic.clone(), Vec::new()));
+            place
+        });
         let partitions = &mut self.all[self.recent].1;
         let index = usize::try_from(at.partition).expect("partitions are numbered from 0");
         if index >= partitions.len() {
             partitions.resize_with(index + 1, Partition::default);
         }
-        &mut partitions[index]
     }
 
     /// The partitions of a topic; none of one that nobody has told of.
@@ -58,6 +68,9 @@ impl Topics {
     }
 
     fn find(&self, topic: &str) -> Result<usize, usize> {
+        if self.all.get(self.recent).is_some_and(|(name, _)| same_name(name.as_bytes(), topic.as_bytes())) {
+            return Ok(self.recent);
+        }
         self.all.binary_search_by(|(name, _)| (**name).cmp(topic))
     }
 }

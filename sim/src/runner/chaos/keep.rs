@@ -248,7 +248,7 @@ pub fn look(player: &Player, world: &World, apart: &SortedMap<Pair, u64>) -> Sce
         leaving: player.observer.removes_voters(world),
         ..Scene::default()
     };
-    let mut known: SortedMap<(&str, i32), Known> = SortedMap::new();
+    let mut known: SortedMap<(i32, &str), Known> = SortedMap::new();
     let rafts = || nodes.iter().filter_map(|n| Some(world.node(world.proc(&n.name)?)?.raft()));
     let committed = rafts().filter_map(|raft| raft.high_watermark()).max();
     let furthest = furthest_raft(player, world);
@@ -272,7 +272,7 @@ pub fn look(player: &Player, world: &World, apart: &SortedMap<Pair, u64>) -> Sce
         }
         let replicas = node.and_then(|n| n.replicas());
         for view in replicas.into_iter().flat_map(|r| r.partitions()) {
-            known.entry((view.topic, view.partition)).or_default().learn(def.id, &view, world.now().mono());
+            known.entry((view.partition, view.topic)).or_default().learn(def.id, &view, world.now().mono());
         }
     }
     cut_already(player, world, &mut scene);
@@ -283,7 +283,7 @@ pub fn look(player: &Player, world: &World, apart: &SortedMap<Pair, u64>) -> Sce
         if let Some(registered) = registered {
             members.retain(|m| !registered.removing_replicas.contains(m));
         }
-        let known = known.remove(&(topic.as_str(), *number)).unwrap_or_default();
+        let known = known.get_mut(&(*number, topic.as_str())).map(std::mem::take).unwrap_or_default();
         if let Some((epoch, high, isr)) = known.led
             && epoch == state.leader_epoch
         {
@@ -295,7 +295,7 @@ pub fn look(player: &Player, world: &World, apart: &SortedMap<Pair, u64>) -> Sce
             holders.extend(state.replicas.iter().copied());
         }
         scene.partitions.push(Replicas {
-            name: format!("{topic}-{number}"),
+            name: [topic, "-", itoa::Buffer::new().format(*number)].concat(),
             leader: state.leader,
             members,
             holders,

@@ -9,6 +9,7 @@ use super::{ClientRole, Observer};
 use crate::world::SimTime;
 
 impl Observer {
+    #[inline(always)]
     pub(super) fn each_stats(&mut self, role: ClientRole, mut change: impl FnMut(&mut ClientStats)) {
         if role.who.place != role.of {
             change(&mut self.clients[role.who.place].stats);
@@ -17,12 +18,7 @@ impl Observer {
     }
 
     pub(super) fn client_event(&mut self, at: SimTime, name: &str, role: ClientRole, event: &ClientEvent) {
-        if let Some(export) = &mut self.export {
-            export.hear(at.0, role.who.place, event);
-        }
-        self.coverage.client(event);
-        self.judge.client_event(role.who, event);
-        self.count(at, role, event);
+        self.check_and_count(at, role, event);
         if let Some((text, tone)) = narrator::client_event(event)
             && self.warned.insert((name.to_owned(), text.clone()))
         {
@@ -31,7 +27,18 @@ impl Observer {
         self.settle(at);
     }
 
+    #[inline(always)]
+    pub(super) fn check_and_count(&mut self, at: SimTime, role: ClientRole, event: &ClientEvent) {
+        if let Some(export) = &mut self.export {
+            export.hear(at.0, role.who.place, event);
+        }
+        self.coverage.client(event);
+        self.judge.client_event(role.who, event);
+        self.count(at, role, event);
+    }
+
     /// What a client did, in numbers.
+    #[inline(always)]
     pub(super) fn count(&mut self, at: SimTime, role: ClientRole, event: &ClientEvent) {
         let own = role.who.place;
         match event {
@@ -80,7 +87,11 @@ impl Observer {
             ClientEvent::Polled(polled) => {
                 self.each_stats(role, |s| s.read(at.0, polled.records.len() as u64));
                 let place = self.judge.place(&polled.partition.topic, polled.partition.partition);
-                self.processing.begin(own, place, polled);
+                if self.processing.do_at_once(own, place, polled, at.0) {
+                    self.each_stats(role, |s| s.processed += polled.records.len() as u64);
+                } else {
+                    self.processing.begin(own, place, polled);
+                }
             }
             ClientEvent::PartitionsAssigned { owned, .. } => {
                 let places = owned.iter().map(|p| self.judge.place(&p.topic, p.partition)).collect();

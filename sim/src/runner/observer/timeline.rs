@@ -96,12 +96,17 @@ impl Observer {
     }
 
     /// What checkers have found since the last call is told.
+    #[inline]
     pub(super) fn settle(&mut self, at: SimTime) {
-        let known = self.judge.settle(at);
-        self.tell_findings(at, known);
+        if self.judge.is_broken() {
+            let known = self.judge.settle(at);
+            self.tell_findings(at, known);
+        }
     }
 
     /// The findings from one on are new: each is a line of the timeline.
+    #[cold]
+    #[inline(never)]
     pub(super) fn tell_findings(&mut self, at: SimTime, from: usize) {
         for new in from..self.judge.findings.len() {
             let text = self.judge.findings[new].headline();

@@ -3,12 +3,15 @@
 use bytes::Bytes;
 use wire::Rope;
 
-use super::super::chunks::{ChunkId, ChunkStore, Extent};
+use super::super::chunks::{CHUNK, ChunkId, ChunkStore, Extent};
 use super::super::time::SimTime;
 use super::fault::Rot;
 
 /// A medium writes sectors of this size whole, or not at all.
 pub const SECTOR: u64 = 512;
+
+/// A file of this size is likely to fill its next chunk, too.
+const LARGE: u64 = 2 * CHUNK as u64;
 
 /// An extent and the place in the file behind it.
 #[derive(Clone, Copy, Debug)]
@@ -28,6 +31,7 @@ impl Content {
         self.placed.last().map_or(0, |p| p.end)
     }
 
+    #[inline(always)]
     fn push(&mut self, chunks: &mut ChunkStore, extent: Extent) {
         let end = self.len() + u64::from(extent.len);
         if let Some(last) = self.placed.last_mut()
@@ -59,7 +63,7 @@ impl Content {
     }
 
     /// The extents of a range that lies within the file.
-    #[inline]
+    #[inline(always)]
     fn each(&self, from: u64, len: u64, mut take: impl FnMut(Extent)) {
         let (mut at, end) = (from, from + len);
         if len == 0 {
@@ -162,14 +166,25 @@ impl File {
     }
 
     /// Appends bytes: a reference, if they already lie in a chunk; else a copy into the file's own.
+    #[inline(always)]
     pub fn append(&mut self, chunks: &mut ChunkStore, bytes: &Bytes) {
         if let Some(extent) = chunks.find(bytes) {
             self.content.push(chunks, extent);
             return;
         }
-        let mut rest = &bytes[..];
+        match self.open_chunk.and_then(|chunk| chunks.pack_if_roomy(chunk, bytes)) {
+            Some(extent) => self.content.push(chunks, extent),
+            None => self.pack(chunks, bytes),
+        }
+    }
+
+    #[inline(never)]
+    fn pack(&mut self, chunks: &mut ChunkStore, mut rest: &[u8]) {
         while !rest.is_empty() {
-            let chunk = *self.open_chunk.get_or_insert_with(|| chunks.open());
+            let is_large = self.len() >= LARGE;
+            let chunk = *self
+                .open_chunk
+                .get_or_insert_with(|| if is_large { chunks.open_whole() } else { chunks.open() });
             let take = chunks.room(chunk).min(rest.len());
             if take > 0 {
                 let extent = chunks.pack(chunk, &rest[..take]);
@@ -205,7 +220,22 @@ impl File {
     }
 
     /// Appends a range that lies within the file to `out`, sharing the chunks.
+    #[inline(always)]
     pub fn read(&self, chunks: &mut ChunkStore, from: u64, len: u64, out: &mut Rope) {
+        match self.content.placed.last() {
+            // Who keeps up reads the end.
+            Some(&Placed { end, extent })
+                if from + len == end && (1..=u64::from(extent.len)).contains(&len) =>
+            {
+                let len = len as u32;
+                chunks.read(Extent { from: extent.from + extent.len - len, len, ..extent }, out);
+            }
+            _ => self.read_anywhere(chunks, from, len, out),
+        }
+    }
+
+    #[inline(never)]
+    fn read_anywhere(&self, chunks: &mut ChunkStore, from: u64, len: u64, out: &mut Rope) {
         self.content.each(from, len, |extent| chunks.read(extent, out));
     }
 

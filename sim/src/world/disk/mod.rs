@@ -20,9 +20,10 @@ mod tests;
 
 use broker_core::disk::DiskError;
 use bytes::Bytes;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::Path;
 use wire::drive::Nanos;
+use wire::sorted::DueSet;
 
 pub use fault::{After, DiskFault, FaultKind, Rot};
 pub use port::DiskPort;
@@ -139,7 +140,9 @@ pub struct SimDisk {
     next_ticket: u32,
     next_change: u64,
     /// What the kernel will write back, soonest first.
-    writeback: BTreeSet<(SimTime, InodeId)>,
+    writeback: DueSet<(SimTime, InodeId)>,
+    /// The directory that was looked up last, until a name goes: the files of a log are opened one after the other.
+    recent_dir: Option<(String, InodeId)>,
     faults: Vec<Lasting>,
     next_fault: u32,
     /// Whether a fault ever was that its syncs lie.
@@ -175,7 +178,8 @@ impl SimDisk {
             syncing: BTreeMap::new(),
             next_ticket: 0,
             next_change: 0,
-            writeback: BTreeSet::new(),
+            writeback: DueSet::default(),
+            recent_dir: None,
             faults: Vec::new(),
             next_fault: 0,
             has_lied: false,
@@ -200,6 +204,7 @@ impl SimDisk {
         self.close_all_handles_of_a_dead_disk();
         self.syncing.clear();
         self.writeback.clear();
+        self.recent_dir = None;
         self.faults.clear();
         self.used = 0;
     }
@@ -256,8 +261,15 @@ impl SimDisk {
     }
 
     /// Writes back what is due.
-    #[inline]
+    #[inline(always)]
     fn settle(&mut self, chunks: &mut ChunkStore, now: SimTime) {
+        if self.writeback.first().is_some_and(|(at, _)| *at <= now) {
+            self.write_back_due(chunks, now);
+        }
+    }
+
+    #[cold]
+    fn write_back_due(&mut self, chunks: &mut ChunkStore, now: SimTime) {
         while self.writeback.first().is_some_and(|(at, _)| *at <= now) {
             let (at, inode) = self.writeback.pop_first().expect("it has a first");
             if self.keeps_from_medium(inode) {
@@ -391,10 +403,20 @@ impl SimDisk {
     }
 
     /// The directory of a path, and the last name in it.
-    fn parent<'p>(&self, path: &'p str) -> Result<(InodeId, &'p str), DiskError> {
+    fn parent<'p>(&mut self, path: &'p str) -> Result<(InodeId, &'p str), DiskError> {
         let (dir, name) = path.rsplit_once('/').unwrap_or(("", path));
-        let inode = self.lookup(dir).ok_or(DiskError::NotFound)?;
-        if self.is_dir(inode) { Ok((inode, name)) } else { Err(DiskError::NotFound) }
+        Ok((self.lookup_dir(dir)?, name))
+    }
+
+    fn lookup_dir(&mut self, path: &str) -> Result<InodeId, DiskError> {
+        if let Some((recent, inode)) = &self.recent_dir
+            && recent == path
+        {
+            return Ok(*inode);
+        }
+        let inode = self.lookup(path).filter(|inode| self.is_dir(*inode)).ok_or(DiskError::NotFound)?;
+        self.recent_dir = Some((path.to_owned(), inode));
+        Ok(inode)
     }
 
     /// The directories on the way to a path, without what its last name stands for.

@@ -36,7 +36,7 @@ pub struct DiskPort<'a> {
 }
 
 impl DiskPort<'_> {
-    #[inline]
+    #[inline(always)]
     fn begin(&mut self, kind: ItemKind, a: u64, len: u64) {
         self.digest.item(kind, self.now, self.proc, a, len);
         self.disk.settle(self.chunks, self.now);
@@ -70,18 +70,24 @@ impl DiskPort<'_> {
         if self.disk.faults.is_empty() {
             return Ok(());
         }
+        self.strike_path_of(file, does)
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn strike_path_of(&mut self, file: FileId, does: Does) -> Result<(), DiskError> {
         let path = self.handle(file).path.clone();
         self.strike(&path, does)
     }
 
-    #[inline]
+    #[inline(always)]
     fn handle(&self, file: FileId) -> &Handle {
         let handle = &self.disk.handles[file.0 as u32 as usize];
         assert!(handle.generation == (file.0 >> 32) as u32 && handle.inode.is_some(), "{file:?} is not open");
         handle
     }
 
-    #[inline]
+    #[inline(always)]
     fn inode(&self, file: FileId) -> InodeId {
         self.handle(file).inode.expect("an open file has an inode")
     }
@@ -120,11 +126,19 @@ impl DiskPort<'_> {
         self.disk.spec.capacity.is_none_or(|capacity| self.disk.used + more <= capacity)
     }
 
-    fn range(&mut self, file: FileId, offset: u64, len: u64) -> Result<InodeId, DiskError> {
+    /// Begins a read: the file, if it has such a range, and where its bytes lie.
+    #[inline(always)]
+    fn range(&mut self, file: FileId, offset: u64, len: u64) -> Result<(&File, &mut ChunkStore), DiskError> {
+        self.begin(ItemKind::DiskRead, offset << 16 | (file.0 & 0xffff), len);
         self.strike_file(file, Does::Read)?;
-        let inode = self.inode(file);
-        let size = self.file(inode).len();
-        if offset.checked_add(len).is_none_or(|end| end > size) { Err(DiskError::Eof) } else { Ok(inode) }
+        let Body::File(file) = &self.disk.inodes[self.inode(file) as usize].body else {
+            unreachable!("an open file is one")
+        };
+        if offset.checked_add(len).is_none_or(|end| end > file.len()) {
+            Err(DiskError::Eof)
+        } else {
+            Ok((file, self.chunks))
+        }
     }
 }
 
@@ -200,11 +214,8 @@ impl Disk for DiskPort<'_> {
     fn list(&mut self, path: &str) -> Result<Vec<String>, DiskError> {
         self.begin_path(ItemKind::DiskList, 0, path);
         self.strike(path, Does::Read)?;
-        let inode = self.disk.lookup(path).ok_or(DiskError::NotFound)?;
-        match &self.disk.inodes[inode as usize].body {
-            Body::Dir(dir) => Ok(dir.entries.keys().cloned().collect()),
-            _ => Err(DiskError::NotFound),
-        }
+        let inode = self.disk.lookup_dir(path)?;
+        Ok(self.disk.dir(inode).entries.keys().cloned().collect())
     }
 
     fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
@@ -221,6 +232,7 @@ impl Disk for DiskPort<'_> {
         if over.is_some_and(|over| self.disk.is_dir(over) || self.disk.is_dir(inode)) {
             return Err(DiskError::Exists);
         }
+        self.disk.recent_dir = None;
         self.disk.dir(from_dir).entries.remove(from_name);
         if from_dir == to_dir {
             let hidden = self.disk.dir(to_dir).entries.insert(to_name.to_owned(), inode);
@@ -253,29 +265,24 @@ impl Disk for DiskPort<'_> {
     }
 
     fn read(&mut self, file: FileId, offset: u64, len: usize, out: &mut Rope) -> Result<(), DiskError> {
-        self.begin(ItemKind::DiskRead, offset << 16 | (file.0 & 0xffff), len as u64);
-        let inode = self.range(file, offset, len as u64)?;
-        let Body::File(file) = &self.disk.inodes[inode as usize].body else {
-            unreachable!("an open file is one")
-        };
-        file.read(self.chunks, offset, len as u64, out);
+        let (file, chunks) = self.range(file, offset, len as u64)?;
+        file.read(chunks, offset, len as u64, out);
         Ok(())
     }
 
     fn read_at(&mut self, file: FileId, offset: u64, out: &mut [u8]) -> Result<(), DiskError> {
-        self.begin(ItemKind::DiskRead, offset << 16 | (file.0 & 0xffff), out.len() as u64);
-        let inode = self.range(file, offset, out.len() as u64)?;
-        let Body::File(file) = &self.disk.inodes[inode as usize].body else {
-            unreachable!("an open file is one")
-        };
-        file.copy(self.chunks, offset, out);
+        let (file, chunks) = self.range(file, offset, out.len() as u64)?;
+        file.copy(chunks, offset, out);
         Ok(())
     }
 
     fn append(&mut self, file: FileId, pieces: &[Bytes]) -> Result<(), DiskError> {
-        self.digest.bytes(ItemKind::DiskAppend, self.now, self.proc, file.0, pieces);
+        let len = match pieces {
+            [one] => one.len() as u64,
+            _ => pieces.iter().map(|p| p.len() as u64).sum(),
+        };
+        self.digest.counted_bytes(ItemKind::DiskAppend, self.now, self.proc, file.0, len, pieces);
         self.disk.settle(self.chunks, self.now);
-        let len: u64 = pieces.iter().map(|p| p.len() as u64).sum();
         self.strike_file(file, Does::Write(len))?;
         if !self.has_room(len) {
             return Err(DiskError::Full);
@@ -288,7 +295,9 @@ impl Disk for DiskPort<'_> {
             file.append(self.chunks, piece);
         }
         self.disk.used += len;
-        self.disk.dirtied(self.now, inode);
+        if file.writeback_at.is_none() {
+            self.disk.dirtied(self.now, inode);
+        }
         Ok(())
     }
 

@@ -36,6 +36,7 @@ impl SimDisk {
             self.lose_bytes(chunks, id, unsynced);
         }
         self.writeback.clear();
+        self.recent_dir = None;
     }
 
     /// Undoes the changes of a directory that did not reach the medium: all behind a point, since its changes reach it

@@ -123,6 +123,21 @@ fn files_are_appended_read_cut_and_listed() {
 }
 
 #[test]
+fn a_directory_that_was_just_used_is_gone_with_the_one_above_it() {
+    let mut bench = Bench::new(1);
+    for way in ["renamed", "removed", "never durable"] {
+        bench.port().mkdir("data/t-0").unwrap();
+        bench.write("data/t-0/a", b"x");
+        match way {
+            "renamed" => bench.port().rename("data", "other").unwrap(),
+            "removed" => bench.port().remove("data").unwrap(),
+            _ => bench.disk.power_loss(&mut bench.chunks, SimTime::ZERO, Unsynced::Lost),
+        }
+        assert_eq!(bench.port().open("data/t-0/a", true), Err(DiskError::NotFound), "{way}");
+    }
+}
+
+#[test]
 #[should_panic(expected = "is not open")]
 fn a_closed_file_is_not_used() {
     let mut bench = Bench::new(1);

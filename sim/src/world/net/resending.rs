@@ -9,7 +9,7 @@ use super::{Arrival, EndRef, Net, Stall, State, WINDOW};
 
 impl Net {
     /// A process took a frame of so many bytes: its peer may send more.
-    #[inline]
+    #[inline(always)]
     pub fn taken(&mut self, agenda: &mut Agenda, now: SimTime, end: EndRef, len: usize) {
         let conn = &mut self.conns[end.conn()];
         if conn.generation != end.generation {
@@ -26,9 +26,14 @@ impl Net {
             }
             pipe.drain_armed = true;
             let at = self.links.packet(now, here, there);
-            agenda.push(at, Kind::Drain, sender.packed, sender.generation);
-            return;
+            return agenda.push(at, Kind::Drain, sender.packed, sender.generation);
         }
+        self.acknowledge_later(agenda, now, sender, len);
+    }
+
+    #[cold]
+    fn acknowledge_later(&mut self, agenda: &mut Agenda, now: SimTime, sender: EndRef, len: usize) {
+        let pipe = &mut self.conns[sender.conn()].pipes[sender.side()];
         pipe.unacknowledged += len + 4;
         if pipe.ack_stall.is_none() {
             pipe.ack_stall = Some(Stall { since: now, timeout: RTO_MIN });

@@ -5,11 +5,11 @@ use wire::drive::ConnId;
 
 use super::super::agenda::{Agenda, Kind};
 use super::super::time::SimTime;
-use super::{EndRef, Load, Net, Packet, WINDOW};
+use super::{Conn, EndRef, Links, Load, Net, Packet, Pipe, WINDOW};
 
 impl Net {
     /// Hands a frame, prefix included, to the network. `Some`: it did not fit; so many bytes wait.
-    #[inline]
+    #[inline(always)]
     pub fn send(
         &mut self,
         agenda: &mut Agenda,
@@ -24,19 +24,25 @@ impl Net {
         let limit = conn.ends[1 - side].frame_limit;
         let pipe = &mut conn.pipes[side];
         // Processes of Kafka write the prefix and what follows it at once.
-        if let Some(prefix) = frame.pieces().first().and_then(|piece| piece.first_chunk())
+        if let Some(prefix) = frame.head().first_chunk()
             && pipe.partial.is_empty()
         {
             let size = i32::from_be_bytes(*prefix);
             if size >= 0 && size as usize == frame.len() - 4 && size <= limit && !pipe.broken {
                 frame.advance(4);
-                return self.offer(agenda, now, end, Load::Frame(Box::new(frame)));
+                if !pipe.has_room(frame.len() + 4) {
+                    return self.offer(agenda, now, end, Load::Frame(frame));
+                }
+                conn.transmit(&mut self.links, agenda, now, end, Load::Frame(frame));
+                return None;
             }
         }
         self.send_stream(agenda, now, end, frame)
     }
 
     /// The way for bytes that are not exactly one frame: puts frames together as a receiver would.
+    #[cold]
+    #[inline(never)]
     fn send_stream(&mut self, agenda: &mut Agenda, now: SimTime, end: EndRef, bytes: Rope) -> Option<usize> {
         let mut left = None;
         self.conns[end.conn()].pipes[end.side()].partial.append(bytes);
@@ -64,15 +70,15 @@ impl Net {
             }
             let frame = pipe.partial.slice(4, size as usize);
             pipe.partial.advance(4 + size as usize);
-            left = self.offer(agenda, now, end, Load::Frame(Box::new(frame))).or(left);
+            left = self.offer(agenda, now, end, Load::Frame(frame)).or(left);
         }
     }
 
-    #[inline]
+    #[inline(never)]
     fn offer(&mut self, agenda: &mut Agenda, now: SimTime, end: EndRef, load: Load) -> Option<usize> {
         let pipe = &mut self.conns[end.conn()].pipes[end.side()];
         let len = load.len();
-        if pipe.backlog.is_empty() && (pipe.outstanding == 0 || pipe.outstanding + len <= WINDOW) {
+        if pipe.has_room(len) {
             self.transmit(agenda, now, end, load);
             return None;
         }
@@ -81,22 +87,8 @@ impl Net {
         Some(pipe.backlog_bytes)
     }
 
-    #[inline]
     pub(super) fn transmit(&mut self, agenda: &mut Agenda, now: SimTime, end: EndRef, load: Load) {
-        let conn = &mut self.conns[end.conn()];
-        let side = end.side();
-        let (from, to) = (conn.ends[side].host, conn.ends[1 - side].host);
-        let pipe = &mut conn.pipes[side];
-        let len = load.len();
-        pipe.outstanding += len;
-        let at = self.links.transit(now, from, to, len).max(pipe.last_arrival);
-        pipe.last_arrival = at;
-        let seq = agenda.take_seq();
-        pipe.queue.push_back(Packet { at, seq, load });
-        if !pipe.armed && pipe.stall.is_none() {
-            pipe.armed = true;
-            agenda.push_with(at, seq, Kind::Arrive, end.packed, end.generation);
-        }
+        self.conns[end.conn()].transmit(&mut self.links, agenda, now, end, load);
     }
 
     pub(super) fn arm(&mut self, agenda: &mut Agenda, now: SimTime, end: EndRef) {
@@ -107,6 +99,33 @@ impl Net {
         if let Some(head) = pipe.queue.front() {
             pipe.armed = true;
             agenda.push_with(head.at.max(now), head.seq, Kind::Arrive, end.packed, end.generation);
+        }
+    }
+}
+
+impl Pipe {
+    /// Whether so many more bytes fit the window.
+    #[inline(always)]
+    fn has_room(&self, len: usize) -> bool {
+        self.backlog.is_empty() && (self.outstanding == 0 || self.outstanding + len <= WINDOW)
+    }
+}
+
+impl Conn {
+    #[inline(always)]
+    fn transmit(&mut self, links: &mut Links, agenda: &mut Agenda, now: SimTime, end: EndRef, load: Load) {
+        let side = end.side();
+        let (from, to) = (self.ends[side].host, self.ends[1 - side].host);
+        let pipe = &mut self.pipes[side];
+        let len = load.len();
+        pipe.outstanding += len;
+        let at = links.transit(now, from, to, len).max(pipe.last_arrival);
+        pipe.last_arrival = at;
+        let seq = agenda.take_seq();
+        pipe.queue.push_back(Packet { at, seq, load });
+        if !pipe.armed && pipe.stall.is_none() {
+            pipe.armed = true;
+            agenda.push_with(at, seq, Kind::Arrive, end.packed, end.generation);
         }
     }
 }

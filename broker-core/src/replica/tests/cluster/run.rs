@@ -73,19 +73,17 @@ impl Cluster {
             What::Closed => broker.net.closed(now, conn, ConnError::Reset),
             What::Frame(frame) => {
                 self.frames += 1;
-                let arrived = broker.net.frame(now, &mut broker.out, conn, frame);
-                self.arrived(id, arrived);
+                let mut frame = frame;
+                match broker.net.frame(now, &mut broker.out, conn, &mut frame) {
+                    Arrived::Request { .. } => self.request(id, conn, &frame),
+                    Arrived::Answer { call, version } => {
+                        self.outcome(id, call, CallOutcome::Answered { body: frame, version })
+                    }
+                    Arrived::Nothing => {}
+                }
             }
         }
         self.settle(id);
-    }
-
-    pub(super) fn arrived(&mut self, id: i32, arrived: Arrived) {
-        match arrived {
-            Arrived::Request { conn, frame, .. } => self.request(id, conn, &frame),
-            Arrived::Answer(call, outcome) => self.outcome(id, call, outcome),
-            Arrived::Nothing => {}
-        }
     }
 
     pub(super) fn request(&mut self, id: i32, conn: ConnId, frame: &Rope) {

@@ -1,0 +1,56 @@
+//! Settings by name. Each log that is opened asks for dozens, and their names begin alike.
+
+use super::ConfigKey;
+
+/// Nothing is in this place of the table.
+const FREE: u16 = u16::MAX;
+
+/// A hash table of `N` places over a list of settings, made by the compiler.
+pub(super) struct Index<const N: usize> {
+    keys: &'static [ConfigKey],
+    places: [u16; N],
+}
+
+impl<const N: usize> Index<N> {
+    pub const fn of(keys: &'static [ConfigKey]) -> Index<N> {
+        assert!(2 * keys.len() <= N, "half of the table stays free");
+        let (mut places, mut at) = ([FREE; N], 0);
+        while at < keys.len() {
+            let mut place = hash(keys[at].name);
+            while places[place % N] != FREE {
+                place += 1;
+            }
+            places[place % N] = at as u16;
+            at += 1;
+        }
+        Index { keys, places }
+    }
+
+    pub fn get(&self, name: &str) -> Option<&'static ConfigKey> {
+        let mut taken = (hash(name)..).map_while(|place| self.keys.get(usize::from(self.places[place % N])));
+        taken.find(|key| key.name == name)
+    }
+}
+
+/// Of a name's length and both of its ends.
+const fn hash(name: &str) -> usize {
+    let ends = match (name.as_bytes().first_chunk(), name.as_bytes().last_chunk()) {
+        (Some(first), Some(last)) => u64::from_le_bytes(*first) ^ u64::from_le_bytes(*last).rotate_left(29),
+        _ => 0,
+    };
+    ((ends ^ name.len() as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 48) as usize
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::config::{NODE_KEYS, TOPIC_KEYS, node_key, topic_key};
+
+    #[test]
+    fn every_setting_is_found_by_its_name_and_by_no_other() {
+        assert!(NODE_KEYS.iter().all(|key| node_key(key.name).is_some_and(|found| found.name == key.name)));
+        assert!(TOPIC_KEYS.iter().all(|key| topic_key(key.name).is_some_and(|found| found.name == key.name)));
+        for unknown in ["", "node", "log.retention.chock.interval.ms"] {
+            assert!(node_key(unknown).is_none() && topic_key(unknown).is_none());
+        }
+    }
+}

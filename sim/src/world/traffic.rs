@@ -1,0 +1,134 @@
+//! Traffic: frames, and the events that come with every batch.
+//!
+//! Nearly all steps have no other outputs. Their events are not moved into a [`Happened`] each: the list in which the
+//! process left them is kept as it is, until somebody has heard it. It comes before everything else that has happened.
+
+use broker_core::event::Event;
+use broker_core::io::Output;
+use client::{ClientEvent, Output as ClientOutput};
+use wire::Rope;
+use wire::drive::ConnId;
+
+use super::World;
+use super::happened::{Happened, What};
+use super::process::{Proc, ProcId};
+use super::time::SimTime;
+
+/// The outputs of one step. Its frames are sent, and empty here.
+#[derive(Clone, Debug, Default)]
+pub struct Traffic {
+    /// Whose and when; absent if there is none.
+    pub of: Option<(ProcId, SimTime)>,
+    node: Vec<Output>,
+    client: Vec<ClientOutput>,
+}
+
+impl Traffic {
+    /// What a node has told.
+    pub fn of_node(&self) -> impl Iterator<Item = &Event> {
+        self.node
+            .iter()
+            .filter_map(|output| if let Output::Event(event) = output { Some(event) } else { None })
+    }
+
+    /// What a client has told.
+    pub fn of_client(&self) -> impl Iterator<Item = &ClientEvent> {
+        self.client
+            .iter()
+            .filter_map(|output| if let ClientOutput::Event(event) = output { Some(event) } else { None })
+    }
+}
+
+/// An output of a node or of a client.
+pub(super) trait Carried: Sized {
+    fn is_traffic(&self) -> bool;
+    fn take_frame(&mut self) -> Option<(ConnId, Rope)>;
+    fn lists<'a>(proc: &'a mut Proc, traffic: &'a mut Traffic) -> (&'a mut Vec<Self>, &'a mut Vec<Self>);
+}
+
+impl Carried for Output {
+    fn is_traffic(&self) -> bool {
+        matches!(
+            self,
+            Output::Send { .. }
+                | Output::Event(Event::RecordsAppended { .. } | Event::HighWatermarkAdvanced { .. })
+        )
+    }
+
+    fn take_frame(&mut self) -> Option<(ConnId, Rope)> {
+        if let Output::Send { conn, frame } = self { Some((*conn, std::mem::take(frame))) } else { None }
+    }
+
+    fn lists<'a>(proc: &'a mut Proc, traffic: &'a mut Traffic) -> (&'a mut Vec<Self>, &'a mut Vec<Self>) {
+        (&mut proc.out.items, &mut traffic.node)
+    }
+}
+
+impl Carried for ClientOutput {
+    fn is_traffic(&self) -> bool {
+        use ClientEvent::{BatchAcked, BatchSent, MessagesMade, Polled};
+        matches!(
+            self,
+            ClientOutput::Send { .. }
+                | ClientOutput::Event(MessagesMade { .. } | BatchSent { .. } | BatchAcked { .. } | Polled(_))
+        )
+    }
+
+    fn take_frame(&mut self) -> Option<(ConnId, Rope)> {
+        if let ClientOutput::Send { conn, frame } = self {
+            Some((*conn, std::mem::take(frame)))
+        } else {
+            None
+        }
+    }
+
+    fn lists<'a>(proc: &'a mut Proc, traffic: &'a mut Traffic) -> (&'a mut Vec<Self>, &'a mut Vec<Self>) {
+        (&mut proc.client_out.items, &mut traffic.client)
+    }
+}
+
+impl World {
+    /// Carries out what a process wants, if it is traffic and nothing else waits to be heard. Whether it did.
+    #[inline(always)]
+    pub(super) fn carry_traffic<O: Carried>(&mut self, p: u32) -> bool {
+        if self.has_happened() || self.tape.is_some() {
+            return false;
+        }
+        let (outputs, heard) = O::lists(&mut self.procs[p as usize], &mut self.traffic);
+        if !outputs.iter().all(O::is_traffic) {
+            return false;
+        }
+        heard.clear();
+        let mut outputs = std::mem::replace(outputs, std::mem::take(heard));
+        for output in &mut outputs {
+            match output.take_frame() {
+                Some((conn, frame)) => self.send(p, conn, frame),
+                None if self.events_wanted => self.traffic.of = Some((ProcId(p), self.now)),
+                None => {}
+            }
+        }
+        *O::lists(&mut self.procs[p as usize], &mut self.traffic).1 = outputs;
+        true
+    }
+
+    /// The traffic that nobody has heard yet.
+    pub fn traffic(&self) -> &Traffic {
+        &self.traffic
+    }
+
+    /// It was heard.
+    pub fn forget_traffic(&mut self) {
+        self.traffic.of = None;
+    }
+
+    /// Puts traffic that nobody has heard before everything else that has happened.
+    pub(super) fn spell_out_traffic(&mut self) {
+        let Some((proc, at)) = self.traffic.of.take() else { return };
+        let happened = |what| Happened { at, proc: Some(proc), frame: None, what };
+        if self.procs[proc.0 as usize].owns_disk() {
+            self.happened.splice(..0, self.traffic.of_node().cloned().map(What::Node).map(happened));
+        } else {
+            self.happened.splice(..0, self.traffic.of_client().cloned().map(What::Client).map(happened));
+        }
+    }
+}

@@ -1,0 +1,24 @@
+//! Events that come with every batch are heard where they lie, unless a film is made. The report is the same.
+
+use std::path::Path;
+
+use reports::RunReport;
+use sim::runner::{self, RunOptions};
+use sim::scenario;
+
+#[test]
+fn a_run_tells_the_same_however_its_traffic_is_heard() {
+    let scenarios = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios");
+    for name in
+        ["labs/acks-1-loses", "labs/consumer-group-of-two", "labs/transaction-torn", "chaos/chaos-small"]
+    {
+        let sheet = scenario::load(&scenarios.join(format!("{name}.json"))).unwrap_or_else(|e| panic!("{e}"));
+        let scenario = sheet.variant(None).expect("the sheet as it stands");
+        let report = |film| {
+            let outcome =
+                runner::run(&scenario, &RunOptions { film, ..RunOptions::of_seed(3) }).expect("it runs");
+            RunReport { wall_seconds: 0.0, ..outcome.report }
+        };
+        assert_eq!(report(false), report(true), "{name}");
+    }
+}
