@@ -10,13 +10,16 @@ use clap::Args;
 use reports::{Verdict, terminal::WIDTH};
 use serde_json::json;
 
+use super::shrink::shrink_drawn;
 use super::sweep::{Seeds, budget, seeds};
 use super::{INTERRUPTED, refuse};
-use sim::explore::findings::{self, Findings, Run};
+use sim::explore::findings::{self, Finding, Findings, Run};
 use sim::explore::name;
 use sim::runner;
+use sim::shrink::{Limits, Progress};
 use sim::sweep::fold::severity;
 use sim::sweep::pool::{self, Ended};
+use sim::text::file_word;
 
 /// Options of `highwater explore`.
 #[derive(Args, Debug)]
@@ -36,6 +39,12 @@ pub struct ExploreArgs {
     /// Write each scenario that was drawn into this directory
     #[arg(long, value_name = "DIR")]
     pub write: Option<PathBuf>,
+    /// Real time in which all findings are shrunk, into files in the directory of --write or beside you
+    #[arg(long, value_name = "TIME", value_parser = budget, default_value = "60s")]
+    pub shrink_budget: f64,
+    /// Do not shrink findings
+    #[arg(long, conflicts_with = "shrink_budget")]
+    pub no_shrink: bool,
 }
 
 /// What came of it so far.
@@ -78,10 +87,51 @@ pub fn explore(args: &ExploreArgs) -> u8 {
         (_, Some(why)) | (Err(why), None) => return refuse(&why),
         (Ok(ended), None) => ended,
     };
-    super::print(&sum.page(count, ended, taken()));
+    let (summary, findings) = (sum.summary(count, ended, taken()), sum.findings.all());
+    for (cause, found) in &findings {
+        super::print(&format!("{}{}\n", told(cause, found), shrunk(args, found, findings.len())));
+    }
+    super::print(&summary);
     match ended {
         Ended::Interrupted => INTERRUPTED,
         _ => sum.worst().exit_code(),
+    }
+}
+
+/// A finding, with the line that repeats it.
+fn told(cause: &str, found: &Finding) -> String {
+    let mut page = String::new();
+    let more = match found.seeds.len() {
+        1 => String::new(),
+        n => format!(", and {} more", n - 1),
+    };
+    let _ = writeln!(page, "seed {}{more}: {}", found.first.seed, found.first.verdict.word());
+    for text in [cause, &found.first.why] {
+        for line in textwrap::wrap(text, WIDTH - 2) {
+            let _ = writeln!(page, "  {line}");
+        }
+    }
+    let _ = writeln!(page, "  {}", findings::reproduce(found.first.seed));
+    page
+}
+
+/// Shrinks one of so many findings, and says what came of it.
+fn shrunk(args: &ExploreArgs, found: &Finding, findings: usize) -> String {
+    if args.no_shrink || pool::interrupted() {
+        return String::new();
+    }
+    let seed = found.first.seed;
+    let path = args.write.clone().unwrap_or_default().join(name(seed) + "-shrunk.json");
+    let limits = Limits { seconds: args.shrink_budget / findings as f64, jobs: args.jobs };
+    match shrink_drawn(seed, &found.text, &path, limits) {
+        Ok(Progress { steps, nodes, clients, .. }) => format!(
+            "  shrunk (steps: {steps}, nodes: {nodes}, clients: {clients}):\n  highwater run {} --seed {seed}\n",
+            file_word(&path)
+        ),
+        Err(why) => format!(
+            "  not shrunk: {}\n",
+            why.lines().next().unwrap_or_default().trim_start_matches("error: ")
+        ),
     }
 }
 
@@ -100,21 +150,8 @@ impl Sum {
         self.verdicts.keys().copied().max_by_key(|verdict| severity(*verdict)).unwrap_or(Verdict::Pass)
     }
 
-    fn page(&self, planned: u64, ended: Ended, wall: f64) -> String {
+    fn summary(&self, planned: u64, ended: Ended, wall: f64) -> String {
         let mut page = String::new();
-        for (cause, found) in self.findings.all() {
-            let more = match found.seeds.len() {
-                1 => String::new(),
-                n => format!(", and {} more", n - 1),
-            };
-            let _ = writeln!(page, "seed {}{more}: {}", found.first.seed, found.first.verdict.word());
-            for text in [cause, &found.first.why] {
-                for line in textwrap::wrap(text, WIDTH - 2) {
-                    let _ = writeln!(page, "  {line}");
-                }
-            }
-            let _ = writeln!(page, "  {}\n", findings::reproduce(found.first.seed));
-        }
         let verdicts: Vec<String> =
             self.verdicts.iter().map(|(v, count)| format!("{count} {}", v.word())).collect();
         let silent = match self.silent {
@@ -176,4 +213,41 @@ impl Files {
 
 fn cannot_write(path: &Path, e: &std::io::Error) -> String {
     format!("error: {} cannot be written: {e}\n  = help: name a place that is there", path.display())
+}
+
+#[cfg(test)]
+mod tests {
+    use sim::shrink::reduce::attempt;
+    use sim::sweep::line::Line;
+
+    use super::*;
+
+    #[test]
+    fn a_finding_is_shrunk_into_a_file_that_fails_in_the_same_way() {
+        let document = json!({
+            "title": "Drawn", "cluster": { "brokers": 3 },
+            "topics": [{ "name": "a", "replication_factor": 3 }],
+            "clients": { "shop": { "producer": { "topic": "a", "rate": "5/s" } } },
+            "steps": [{ "wait": "1s" }, { "kill": "broker-3" }, { "wait": "12s" }, { "expect": { "topic": "a", "isr_size": 3 } }],
+        });
+        let report = attempt(&document, 7, None).unwrap().report;
+        let found = Finding { first: Line::of(0, &report), text: document.to_string(), seeds: vec![7] };
+        let dir = tempfile::tempdir().unwrap();
+        let (seeds, write) = (seeds("7..7").unwrap(), Some(dir.path().to_owned()));
+        let args = ExploreArgs {
+            seeds,
+            jobs: 1,
+            budget: None,
+            jsonl: None,
+            write,
+            shrink_budget: 600.0,
+            no_shrink: false,
+        };
+        let said = shrunk(&args, &found, 1);
+        assert!(said.contains("clients: 0") && said.contains("explore-7-shrunk.json --seed 7"), "{said}");
+        let small = std::fs::read(dir.path().join("explore-7-shrunk.json")).unwrap();
+        let again = attempt(&serde_json::from_slice(&small).unwrap(), 7, None).unwrap().report;
+        assert!(again.verdict == report.verdict && again.verdict != Verdict::Pass);
+        assert_eq!(shrunk(&ExploreArgs { no_shrink: true, ..args }, &found, 1), "");
+    }
 }

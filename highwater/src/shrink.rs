@@ -14,10 +14,10 @@ use super::record::Record;
 use super::sweep::budget;
 use super::{INTERRUPTED, apply, files, load, out, refuse, replay};
 use sim::runner::chaos;
-use sim::scenario;
 use sim::shrink::{self, Goal, Limits, Progress, Shrunk, Tried, reduce};
 use sim::sweep::pool;
 use sim::text::{self, file_word, word};
+use sim::{explore, scenario};
 
 /// A story of more steps is not understood at a glance.
 const STEPS: usize = 10;
@@ -71,29 +71,47 @@ pub fn shrink(args: &ShrinkArgs) -> u8 {
         Err(why) => return refuse(&why),
     };
     pool::listen();
-    let (document, report, goal) = match fixed(args, &origin) {
-        Ok(fixed) => fixed,
-        Err(why) => return refuse(&why),
-    };
-    let bar = bar(args);
-    let mut tell = |p: &Progress| {
-        bar.set_position(p.attempts);
-        bar.set_message(words(p));
-    };
     let limits = Limits { seconds: args.budget, jobs: args.jobs };
-    let shrunk = shrink::shrink(&document, report, origin.seed, &goal, limits, &mut tell);
-    bar.finish_and_clear();
-    let Some(shrunk) = shrunk else {
-        return refuse(&format!(
-            "error: with its steps at fixed times the run does not show {goal} any more\n  = help: run it again as it is: {}",
-            origin.reproduce
-        ));
+    let (goal, shrunk) = match reduced(&origin, args.violation.as_deref(), limits, &bar(args.json)) {
+        Ok(reduced) => reduced,
+        Err(why) => return refuse(&why),
     };
     match write(args, &origin, &goal, shrunk) {
         Ok(()) if pool::interrupted() => INTERRUPTED,
         Ok(()) => 0,
         Err(why) => refuse(&why),
     }
+}
+
+/// Shrinks a run that `explore` has drawn into a file; how small it has become.
+pub fn shrink_drawn(seed: u64, text: &str, path: &Path, limits: Limits) -> Result<Progress, String> {
+    let document = serde_json::from_str(text).expect("it was written as JSON");
+    let origin =
+        Origin { name: explore::name(seed), document, seed, reproduce: explore::findings::reproduce(seed) };
+    let (goal, shrunk) = reduced(&origin, None, limits, &bar(false))?;
+    save(path, shrunk.document, &origin, &goal).map(|_| shrunk.after)
+}
+
+fn reduced(
+    origin: &Origin,
+    violation: Option<&str>,
+    limits: Limits,
+    bar: &ProgressBar,
+) -> Result<(Goal, Shrunk), String> {
+    let (document, report, goal) = fixed(origin, violation)?;
+    let mut tell = |p: &Progress| {
+        bar.set_position(p.attempts);
+        bar.set_message(words(p));
+    };
+    let shrunk = shrink::shrink(&document, report, origin.seed, &goal, limits, &mut tell);
+    bar.finish_and_clear();
+    let Some(shrunk) = shrunk else {
+        return Err(format!(
+            "error: with its steps at fixed times the run does not show {goal} any more\n  = help: run it again as it is: {}",
+            origin.reproduce
+        ));
+    };
+    Ok((goal, shrunk))
 }
 
 /// Where the scenario is written.
@@ -148,7 +166,7 @@ fn is_record(path: &Path) -> bool {
 }
 
 /// The run that is to be shrunk, chaos and swarm replaced by what they did and drew.
-fn fixed(args: &ShrinkArgs, origin: &Origin) -> Result<(Value, RunReport, Goal), String> {
+fn fixed(origin: &Origin, violation: Option<&str>) -> Result<(Value, RunReport, Goal), String> {
     let again = format!("  = help: {}", origin.reproduce);
     let run = |document: &Value| {
         reduce::attempt(document, origin.seed, None)
@@ -156,7 +174,7 @@ fn fixed(args: &ShrinkArgs, origin: &Origin) -> Result<(Value, RunReport, Goal),
     };
     let tried = run(&origin.document)?;
     let report = &tried.report;
-    let goal = Goal::of(&tried, args.violation.as_deref()).ok_or_else(|| match &args.violation {
+    let goal = Goal::of(&tried, violation).ok_or_else(|| match violation {
         Some(name) => {
             let found: Vec<&str> = report.violations.iter().map(|v| v.name.as_str()).collect();
             let found = if found.is_empty() { "nothing".to_owned() } else { found.join(", ") };
@@ -209,8 +227,8 @@ fn without_cover(origin: &Origin, document: Value, goal: &Goal) -> Option<(Value
     Some((strict, report, goal))
 }
 
-fn bar(args: &ShrinkArgs) -> ProgressBar {
-    let bar = if std::io::stderr().is_terminal() && !args.json {
+fn bar(json: bool) -> ProgressBar {
+    let bar = if std::io::stderr().is_terminal() && !json {
         ProgressBar::new_spinner()
     } else {
         ProgressBar::with_draw_target(None, ProgressDrawTarget::hidden())
@@ -227,11 +245,11 @@ fn words(p: &Progress) -> String {
     )
 }
 
-fn write(args: &ShrinkArgs, origin: &Origin, goal: &Goal, shrunk: Shrunk) -> Result<(), String> {
-    let path = out_file(args, origin);
-    let document = labelled(shrunk.document, origin, goal);
+/// Writes the file, and runs it once more.
+fn save(path: &Path, document: Value, origin: &Origin, goal: &Goal) -> Result<RunReport, String> {
+    let document = labelled(document, origin, goal);
     let text = shrink::write::text(&document);
-    std::fs::write(&path, &text).map_err(|e| {
+    std::fs::write(path, &text).map_err(|e| {
         format!("error: {} cannot be written: {e}\n  = help: name a file with --out", path.display())
     })?;
     // What was written is what counts.
@@ -239,6 +257,12 @@ fn write(args: &ShrinkArgs, origin: &Origin, goal: &Goal, shrunk: Shrunk) -> Res
     let Some(Tried { report, .. }) = again else {
         return Err(format!("error: {} does not show {goal}: this is a bug in Highwater", path.display()));
     };
+    Ok(report)
+}
+
+fn write(args: &ShrinkArgs, origin: &Origin, goal: &Goal, shrunk: Shrunk) -> Result<(), String> {
+    let path = out_file(args, origin);
+    let report = save(&path, shrunk.document, origin, goal)?;
     let reproduce = format!("highwater run {} --seed {}", file_word(&path), origin.seed);
     let (before, after) = (&shrunk.before, &shrunk.after);
     if args.json {

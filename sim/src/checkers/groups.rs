@@ -115,7 +115,18 @@ impl Groups {
             }
             Event::GroupStateChanged { group, from: None, .. } => self.group(group).made += 1,
             Event::GroupDeleted { group } => {
-                self.groups.remove(group);
+                // Who deletes a group deletes its offsets.
+                let gone = self.groups.remove(group).unwrap_or_default();
+                let topics: SortedSet<Arc<str>> =
+                    gone.committed.keys().chain(gone.copied.keys()).map(|at| at.topic.clone()).collect();
+                if self.is_reset(group) {
+                    let anew = |topic: &Arc<str>| Anew {
+                        group: group.clone(),
+                        topic: topic.clone(),
+                        excuse: Excuse::OffsetsReset,
+                    };
+                    self.anew.extend(topics.iter().map(anew));
+                }
                 self.once.forget(Some(group));
             }
             _ => {}
@@ -511,6 +522,18 @@ mod tests {
         for (offset, again) in [(0, 1), (0, 0)] {
             commit(&mut groups, offset);
             assert_eq!(groups.take_anew().len(), again, "{offset}");
+        }
+    }
+
+    #[test]
+    fn who_copies_again_after_somebody_deleted_the_group_is_told() {
+        for (named, again) in [("billing", 1), ("shipping", 0)] {
+            let mut groups = Groups::default();
+            groups.joined(0, &billing(), 1);
+            groups.transaction_committed(0, &[(tp(0), 5), (tp(1), 5)]);
+            groups.reset_begins(ProcId(7), Some(named));
+            groups.hear(&Event::GroupDeleted { group: billing() });
+            assert_eq!(groups.take_anew().len(), again, "{named}");
         }
     }
 

@@ -82,6 +82,14 @@ impl Land {
                 story.add(at, step);
                 at
             }
+            "repeat" => {
+                let round = [
+                    commands::step(self, &name),
+                    json!({ "wait": shapes::duration(self.dice(), 10, 3_000) }),
+                ];
+                story.add(at, json!({ "repeat": { "times": self.dice().between(2, 4), "steps": round } }));
+                at
+            }
             "kill" | "stop" | "pause" => self.process(story, at, verb),
             "power_off" => self.power_off(story, at),
             "wipe" => self.wipe(story, at),
@@ -243,8 +251,7 @@ fn weight(verb: &str) -> usize {
     match verb {
         "chaos" | "command" => 6,
         "kill" | "stop" | "pause" => 3,
-        "wait" | "type" | "start" | "resume" | "expect" | "repeat" | "heal" | "snapshot" | "restore"
-        | "disk" => 0,
+        "wait" | "type" | "start" | "resume" | "expect" | "heal" | "snapshot" | "restore" | "disk" => 0,
         _ => 1,
     }
 }

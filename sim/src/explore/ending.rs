@@ -28,7 +28,10 @@ use crate::scenario::{ClientKind, Duration, step_of};
 use crate::world::{ProcState, SimTime, World};
 
 /// Partitions may take so long until they have leaders: what holds them up longer is told by the end of the run.
-const LED: &str = "10m";
+const LED: Duration = Duration(10 * MINUTE);
+/// Who has not got on after so long may have an excuse by now: nobody waits for hours to hear it.
+const AT_A_STRETCH: u64 = 10 * MINUTE;
+const MINUTE: u64 = 60_000_000_000;
 /// So many times nodes are looked at for a minute, and started again if they have ended by themselves.
 const LOOKS: usize = 8;
 
@@ -49,6 +52,16 @@ enum Part {
 struct Next {
     step: Value,
     of: Option<Subject>,
+    /// How much longer that may take than this step waits, in nanoseconds.
+    spare: u64,
+}
+
+impl Next {
+    fn expecting(what: &Value, within: Duration, of: Subject) -> Next {
+        let stretch = within.0.min(AT_A_STRETCH);
+        let step = json!({ "expect": what, "within": Duration(stretch).to_string() });
+        Next { step, of: Some(of), spare: within.0 - stretch }
+    }
 }
 
 /// The steps that were played, in the words of the file. They outlive a run that ends with a crash.
@@ -70,8 +83,8 @@ pub struct Ending {
     part: Part,
     queue: VecDeque<Next>,
     written: Written,
-    /// That of the last one, with the time at which it began.
-    last: Option<(Option<Subject>, SimTime)>,
+    /// The last one, with the time at which it began.
+    last: Option<(Next, SimTime)>,
 }
 
 impl Ending {
@@ -81,11 +94,11 @@ impl Ending {
     }
 
     fn add(&mut self, step: Value) {
-        self.queue.push_back(Next { step, of: None });
+        self.queue.push_back(Next { step, of: None, spare: 0 });
     }
 
-    fn expect(&mut self, what: Value, within: String, of: Subject) {
-        self.queue.push_back(Next { step: json!({ "expect": what, "within": within }), of: Some(of) });
+    fn expect(&mut self, what: Value, within: Duration, of: Subject) {
+        self.queue.push_back(Next::expecting(&what, within, of));
     }
 
     /// Writes the steps of a part, and says which one comes then.
@@ -149,7 +162,7 @@ impl Ending {
             self.add(json!({ "start": name }));
         }
         for name in missing {
-            self.expect(json!({ "node": name, "state": "running" }), "1m".to_owned(), Subject::Cluster);
+            self.expect(json!({ "node": name, "state": "running" }), Duration(MINUTE), Subject::Cluster);
         }
         Part::Nodes { looks: looks + 1 }
     }
@@ -159,7 +172,7 @@ impl Ending {
         let without = partitions.filter(|(_, state)| state.leader < 0).map(|((topic, _), _)| topic);
         for topic in without.collect::<SortedSet<_>>() {
             let led = json!({ "topic": topic, "leader": { "not": "none" } });
-            self.expect(led, LED.to_owned(), Subject::Cluster);
+            self.expect(led, LED, Subject::Cluster);
         }
         Part::Lively
     }
@@ -204,6 +217,19 @@ impl Ending {
                 self.expect(read, patience.of_lag(&group, lag), of);
             }
         }
+        for client in &look.player.scenario.clients {
+            let of = Subject::Commits(client.name.clone());
+            if let ClientKind::Consumer { group: Some(group), topics, .. } = &client.kind
+                && topics.is_empty()
+                && excuse::beforehand(&of, look).is_none()
+            {
+                self.expect(
+                    json!({ "group": group, "committed": { "at_least": 1 } }),
+                    patience.of_committer(client),
+                    of,
+                );
+            }
+        }
         Part::Over
     }
 }
@@ -217,18 +243,20 @@ impl Script for Ending {
         let index = self.before + self.written.steps().len();
         let step = step_of(&player.scenario, index, &next.step, &SortedSet::new());
         player.add(step.unwrap_or_else(|problem| panic!("{}: {problem}", next.step)));
-        self.written.steps().push(next.step);
-        self.last = Some((next.of, world.now()));
+        self.written.steps().push(next.step.clone());
+        self.last = Some((next, world.now()));
         true
     }
 
     /// A step that nobody has to meet is not in the file: there time passes instead.
     fn excuses(&mut self, player: &Player, world: &World) -> bool {
-        let Some((Some(of), since)) = self.last.take() else { return false };
+        let Some((Next { step, of: Some(of), spare }, since)) = self.last.take() else { return false };
         if excuse::of(&of, &Look { player, world }).is_none() {
-            return false;
-        }
-        if of == Subject::Cluster {
+            if spare == 0 {
+                return false;
+            }
+            self.queue.push_front(Next::expecting(&step["expect"], Duration(spare), of));
+        } else if of == Subject::Cluster {
             self.queue.clear();
             if !matches!(self.part, Part::Nodes { .. }) {
                 self.part = Part::Over;

@@ -26,6 +26,8 @@ pub enum Subject {
     Group(String),
     /// A group has read everything.
     Lag(String),
+    /// A consumer with partitions of its own has committed for its group.
+    Commits(String),
 }
 
 /// Why somebody need not get on.
@@ -77,6 +79,9 @@ pub fn of(subject: &Subject, look: &Look<'_>) -> Option<Excuse> {
         Subject::Producer(name) => {
             let client = look.player.scenario.clients.iter().find(|client| client.name == *name)?;
             of_producer(client, look)
+        }
+        Subject::Commits(name) => {
+            of_committer(look.player.scenario.clients.iter().find(|client| client.name == *name)?, look)
         }
         Subject::Group(group) => of_group(group, look),
         Subject::Lag(group) => of_group(group, look).or_else(|| of_lag(group, look)),
@@ -135,6 +140,30 @@ fn of_producer(client: &Client, look: &Look<'_>) -> Option<Excuse> {
     is_damaged(look, [topic.as_str()]).then_some(Excuse::Damaged)
 }
 
+fn of_committer(client: &Client, look: &Look<'_>) -> Option<Excuse> {
+    let ClientKind::Consumer { partitions, commit, .. } = &client.kind else { return None };
+    let topics = || partitions.iter().map(|(topic, _)| topic.as_str());
+    let is_empty = |(topic, at): &(String, i32)| is_partition_read(topic, *at, &Default::default(), look);
+    if !is_alive(look, client) {
+        Some(Excuse::HasEnded)
+    } else if never_commits(client, *commit) {
+        Some(Excuse::NeverCommits)
+    } else if topics()
+        .any(|topic| look.partitions(topic).is_empty() || look.player.observer.judge.was_deleted(topic))
+    {
+        Some(Excuse::NoTopic)
+    } else if partitions.iter().all(is_empty) {
+        Some(Excuse::NothingToRead)
+    } else {
+        is_damaged(look, topics().chain([GROUP_TOPIC])).then_some(Excuse::Damaged)
+    }
+}
+
+fn never_commits(client: &Client, commit: Commit) -> bool {
+    let auto = client.config.get("enable.auto.commit").is_none_or(|value| value != "false");
+    commit == Commit::None || commit == Commit::Auto && !auto
+}
+
 fn of_group(group: &str, look: &Look<'_>) -> Option<Excuse> {
     if !groups(look).contains(group) {
         return Some(Excuse::HasEnded);
@@ -148,8 +177,7 @@ fn of_lag(group: &str, look: &Look<'_>) -> Option<Excuse> {
     for client in members.into_iter().filter(|client| is_alive(look, client)) {
         match &client.kind {
             ClientKind::Consumer { topics, commit, .. } => {
-                let auto = client.config.get("enable.auto.commit").is_none_or(|value| value != "false");
-                if *commit == Commit::None || *commit == Commit::Auto && !auto {
+                if never_commits(client, *commit) {
                     return Some(Excuse::NeverCommits);
                 }
                 read.extend(topics.iter().map(String::as_str));
@@ -210,11 +238,24 @@ fn is_compacted(name: &str, look: &Look<'_>) -> bool {
     own.or(scenario.cluster.config.get("log.cleanup.policy")).is_some_and(|policy| policy.contains("compact"))
 }
 
-/// Whether a producer writes messages without keys to a topic.
+/// Whether a producer writes messages without keys to a topic, or to one whose records are copied on to it.
 fn is_keyless(name: &str, look: &Look<'_>) -> bool {
-    let writes =
-        |kind: &ClientKind| matches!(kind, ClientKind::Producer { topic, keys: 0, .. } if topic == name);
-    look.player.scenario.clients.iter().any(|client| writes(&client.kind))
+    let (mut sources, mut looked_at) = (vec![name], 0);
+    while let Some(&source) = sources.get(looked_at) {
+        looked_at += 1;
+        for client in &look.player.scenario.clients {
+            match &client.kind {
+                ClientKind::Producer { topic, keys: 0, .. } if topic == source => return true,
+                ClientKind::Transactional { from, to, .. }
+                    if to == source && !sources.contains(&from.as_str()) =>
+                {
+                    sources.push(from)
+                }
+                _ => {}
+            }
+        }
+    }
+    false
 }
 
 /// How many markers may be the last that is written to what a group reads: who copies commits only what it has read, and

@@ -85,6 +85,8 @@ pub struct Findings(SortedMap<String, Finding>);
 pub struct Finding {
     /// The first run, which is shown and shrunk.
     pub first: Line,
+    /// Its file.
+    pub text: String,
     /// Its seeds.
     pub seeds: Vec<u64>,
 }
@@ -93,7 +95,7 @@ impl Findings {
     /// Adds what a run found.
     pub fn add(&mut self, run: &Run) {
         let Some(cause) = &run.cause else { return };
-        let finding = || Finding { first: run.line.clone(), seeds: Vec::new() };
+        let finding = || Finding { first: run.line.clone(), text: run.text.clone(), seeds: Vec::new() };
         self.0.entry(cause.clone()).or_insert_with(finding).seeds.push(run.line.seed);
     }
 

@@ -28,7 +28,7 @@ pub struct Client {
     pub name: String,
     /// Of which kind it is.
     pub kind: &'static str,
-    /// Its group, if it has one.
+    /// The group of which it is a member.
     pub group: Option<String>,
     /// The topic that it copies, if it does.
     pub from: Option<String>,
@@ -240,7 +240,7 @@ impl Land {
             let copied = client["from"].as_str().is_some_and(|from| self.is_keyless(from));
             let drawn = self.clients.last_mut().expect("it was added");
             let word = |key: &str| client[key].as_str().map(str::to_owned);
-            drawn.group = word("group");
+            drawn.group = word("group").filter(|group| GROUPS.contains(&group.as_str()));
             drawn.from = word("from").filter(|_| kind == "transactional");
             drawn.to = word(if kind == "producer" { "topic" } else { "to" });
             drawn.keyless = if kind == "producer" { client["keys"] == 0 } else { copied };
@@ -387,8 +387,12 @@ impl Land {
                 json!(topics)
             }
             ("a consumer", "group") if so_far.contains_key("topics") => json!(self.dice.pick(&GROUPS)),
+            // Who is no member commits for a group that nobody else has.
+            ("a consumer", "group") if !so_far.contains_key("instances") && self.dice.one_in(2) => {
+                json!(format!("of-{}", self.clients.last()?.name))
+            }
             ("a consumer", "partitions") if !so_far.contains_key("topics") => json!([self.partition()]),
-            ("a consumer", "from") if !so_far.contains_key("topics") => json!("beginning"),
+            ("a consumer", "from") if !so_far.contains_key("group") => json!("beginning"),
             ("a consumer", "group" | "partitions" | "from") => return away,
             ("an admin client", "every") => json!(shapes::durations(&mut self.dice, 300, 5_000)),
             ("an admin client", "command") => json!(commands::without_files(self)),

@@ -67,7 +67,7 @@ fn sketch(seed: u64, attempt: u64) -> Option<Value> {
     land.turn(seed, "steps");
     file.insert("steps".to_owned(), land.steps()?);
     file.insert("finally".to_owned(), json!({ "restore": true, "within": "10m" }));
-    file.insert("limit".to_owned(), json!("4h"));
+    file.insert("limit".to_owned(), json!("24h"));
     Some(Value::Object(file))
 }
 
@@ -173,6 +173,7 @@ mod tests {
             "hostile",
             "chaos",
             "command",
+            "repeat",
             "kill",
             "stop",
             "pause",

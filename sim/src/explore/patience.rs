@@ -29,19 +29,25 @@ impl<'a> Patience<'a> {
     }
 
     /// Until a message gets through: those before it may have to be given up.
-    pub fn of_producer(&self, client: &Client) -> String {
+    pub fn of_producer(&self, client: &Client) -> Duration {
         let times = ["delivery.timeout.ms", "max.block.ms", "request.timeout.ms", "linger.ms"];
+        told(CLUSTER + times.iter().map(|name| of_client(client, name)).sum::<u64>())
+    }
+
+    /// Until a consumer that is no member has committed for its group.
+    pub fn of_committer(&self, client: &Client) -> Duration {
+        let times = ["auto.commit.interval.ms", "default.api.timeout.ms", "request.timeout.ms"];
         told(CLUSTER + times.iter().map(|name| of_client(client, name)).sum::<u64>())
     }
 
     /// Until a group is stable: who died is out after its session, who is busy comes after `max.poll.interval.ms`, and a
     /// commit before that may be tried for `default.api.timeout.ms`.
-    pub fn of_group(&self, group: &str) -> String {
+    pub fn of_group(&self, group: &str) -> Duration {
         told(self.stable(group))
     }
 
     /// Until a group has read and committed so many records: transactions that nobody ends hide what is behind them.
-    pub fn of_lag(&self, group: &str, lag: i64) -> String {
+    pub fn of_lag(&self, group: &str, lag: i64) -> Duration {
         let lag = u64::try_from(lag).unwrap_or(0);
         let open = self.longest(|_| true, "transaction.timeout.ms")
             + self.of_node("transaction.abort.timed.out.transaction.cleanup.interval.ms")
@@ -105,6 +111,6 @@ fn of_client(client: &Client, name: &str) -> u64 {
     given.or_else(default).and_then(|text| text.parse().ok()).unwrap_or(0)
 }
 
-fn told(ms: u64) -> String {
-    Duration(ms * 1_000_000).to_string()
+fn told(ms: u64) -> Duration {
+    Duration(ms * 1_000_000)
 }

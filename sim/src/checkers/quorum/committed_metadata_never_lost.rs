@@ -12,6 +12,9 @@ use wire::sorted::SortedMap;
 pub struct Committed {
     end: i64,
     epoch: i32,
+    /// By earlier epoch: how far it was committed at its end. Only since a node last lost something: after that, epochs
+    /// may begin again.
+    earlier: SortedMap<i32, i64>,
     /// By node: what it knows of it.
     known: SortedMap<i32, i64>,
 }
@@ -19,7 +22,9 @@ pub struct Committed {
 impl Committed {
     /// A node won an election with a log that ends at `start`.
     pub fn won(&mut self, node: i32, epoch: i32, start: i64) -> Option<Seen> {
-        if start >= self.end {
+        // A vote that was long on its way makes a leader of an epoch that is over. It owes only what came before it.
+        let before = self.earlier.range(..epoch).next_back().filter(|_| epoch < self.epoch);
+        if start >= before.map_or(self.end, |(_, end)| *end) {
             return None;
         }
         let committed = std::mem::replace(&mut self.end, start);
@@ -37,6 +42,9 @@ impl Committed {
             && epoch >= self.epoch
             && high_watermark > self.end
         {
+            if epoch > self.epoch {
+                self.earlier.insert(self.epoch, self.end);
+            }
             (self.end, self.epoch) = (high_watermark, epoch);
         }
     }
@@ -54,6 +62,7 @@ impl Committed {
     /// A node does not have all that it had, and knows no more what of it was committed.
     pub fn forget(&mut self, node: i32) {
         self.known.remove(&node);
+        self.earlier.clear();
     }
 }
 
@@ -69,6 +78,21 @@ mod tests {
             broken(&[(1, won(1, 0)), (1, committed(5)), (2, won(2, 4))]),
             ["CommittedMetadataNeverLost"]
         );
+    }
+
+    #[test]
+    fn a_late_winner_of_an_earlier_epoch_owes_only_what_came_before_it() {
+        let late = |start| {
+            broken(&[
+                (1, won(1, 0)),
+                (1, committed(5)),
+                (2, won(3, 5)),
+                (2, committed(9)),
+                (3, won(2, start)),
+            ])
+        };
+        assert_eq!(late(5), [""; 0]);
+        assert_eq!(late(4), ["CommittedMetadataNeverLost"]);
     }
 
     #[test]
