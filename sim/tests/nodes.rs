@@ -69,7 +69,6 @@ fn a_client_is_told_what_its_listener_advertises() {
     });
     let steps = json!([
         { "wait": "5s" },
-        // From anywhere else this finds nobody at its own localhost.
         command(
             "docker compose exec broker-2 kafka-cluster list-endpoints --bootstrap-server localhost:8081",
             &["localhost", "8081"],
@@ -80,6 +79,38 @@ fn a_client_is_told_what_its_listener_advertises() {
         { "stop": "outside" },
     ]);
     play(&cluster, &topics, &clients, &steps);
+}
+
+#[test]
+fn what_is_advertised_at_localhost_is_reached_from_the_lab_host_only() {
+    let listeners = |id: u32| {
+        json!({ "config": {
+            "listeners": "INTERNAL://:9092,HOST://:8080",
+            "advertised.listeners": format!("INTERNAL://broker-{id}:9092,HOST://localhost:808{id}"),
+            "inter.broker.listener.name": "INTERNAL",
+        } })
+    };
+    let cluster = json!({
+        "controllers": 1,
+        "config": { "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,INTERNAL:PLAINTEXT,HOST:PLAINTEXT" },
+        "brokers": { "1": listeners(1), "2": listeners(2) },
+    });
+    let clients = json!({
+        "container": { "producer": { "topic": "t", "config": { "bootstrap.servers": "broker-1:8080" } } },
+    });
+    let fails = |line: &str| json!({ "command": line, "exit": 1 });
+    let steps = json!([
+        command("kafka-cluster list-endpoints --bootstrap-server broker-1:8080", &["localhost 8082"]),
+        { "command": "kafka-console-producer --bootstrap-server localhost:8081 --topic t", "stdin": "one" },
+        command("kafka-get-offsets --bootstrap-server 127.0.0.1:8081 --topic t", &["t:0:1"]),
+        fails("docker compose exec broker-1 kafka-topics --bootstrap-server localhost:8082 --list"),
+        { "cut": { "between": [["lab"], "brokers"] } },
+        fails("kafka-topics --bootstrap-server localhost:8081 --list"),
+        { "heal": "everything" },
+        { "expect": { "client": "container", "acked": 0 } },
+        { "kill": "container" },
+    ]);
+    play(&cluster, &json!([{ "name": "t", "assignment": [[2]] }]), &clients, &steps);
 }
 
 #[test]

@@ -24,6 +24,7 @@ use crate::scenario::{
     LinkSettings, NodeDef, Scenario, node_config,
 };
 use crate::world::chance::derive;
+use crate::world::net::is_localhost;
 use crate::world::{
     Between, ClientBoot, ClientMaker, DiskSpec, LinkSpec, MachineMaker, Make, NodeSetup, ProcSpec, World,
     WorldSpec,
@@ -47,22 +48,36 @@ pub fn world(scenario: &Scenario, seed: u64) -> Result<World, String> {
     let mut world = World::new(spec);
     let cluster = NewCluster { id: cluster_id(seed).to_text(), voters: None };
     let voters = first_voters(scenario, seed);
+    let mut published = Vec::new();
     for node in &scenario.cluster.nodes {
         let mut config =
             NodeConfig::parse(&node_config(scenario, node)).map_err(|e| format!("{}: {e}", node.name))?;
         config.mutants = mutants::of_nodes(&scenario.cluster.mutants);
+        let host = world.add_host(&node.name);
+        published.extend(ports_for_the_lab(&config).map(|(outside, inside)| (outside, (host, inside))));
         // Only voters are told who the voters are; the others find them (`--no-initial-controllers`).
         let cluster = NewCluster { voters: voters.clone().filter(|_| node.voter), ..cluster.clone() };
         let mut proc = ProcSpec::node(&node.name, NodeSetup { config: Arc::new(config), cluster });
         proc.start = between(cost.start);
         proc.cost.request = Nanos(cost.request.0);
         proc.cost.kib = Nanos(cost.per_kib.0);
-        world.add_host(&node.name);
         let id = world.add_proc(proc);
         world.format(id).map_err(|e| format!("{}: {e}", node.name))?;
     }
-    world.add_host(LAB);
+    let lab = world.add_host(LAB);
+    for (port, to) in published {
+        world.publish((lab, port), to);
+    }
     Ok(world)
+}
+
+/// The ports that a node advertises at `localhost`, each with the one on which it listens for it. A compose file has
+/// such a listener for the machine that runs the containers, and publishes its port there. That is the lab host.
+fn ports_for_the_lab(config: &NodeConfig) -> impl Iterator<Item = (u16, u16)> {
+    config.advertised.iter().filter(|told| is_localhost(&told.endpoint.host)).filter_map(|told| {
+        let listener = config.listeners.iter().find(|listener| listener.name == told.name)?;
+        Some((told.endpoint.port, listener.endpoint.port))
+    })
 }
 
 /// The cluster's id is part of what the seed decides.

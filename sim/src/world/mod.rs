@@ -167,6 +167,11 @@ impl World {
         host
     }
 
+    /// Lets a port of a host's `localhost` lead to a port of another host, as `ports` of a compose file does.
+    pub fn publish(&mut self, at: net::Port, to: net::Port) {
+        self.net.publish(at, to);
+    }
+
     /// Adds a process, and its host if that is new. It does not run yet. Names are unique.
     pub fn add_proc(&mut self, spec: ProcSpec) -> ProcId {
         let host = self.add_host(&spec.host);

@@ -21,7 +21,7 @@ use std::sync::Arc;
 use broker_core::io::Listener;
 use wire::Rope;
 use wire::drive::{ConnError, ConnId, Nanos};
-use wire::sorted::SortedSet;
+use wire::sorted::{SortedMap, SortedSet};
 
 use super::agenda::{Agenda, Kind, Seq};
 use super::link::Links;
@@ -212,6 +212,14 @@ struct Conn {
     reset_back: bool,
 }
 
+/// A host, and a port of it.
+pub type Port = (u32, u16);
+
+/// Whether a name means the host on which it is said.
+pub fn is_localhost(name: &str) -> bool {
+    matches!(name, "localhost" | "127.0.0.1" | "::1")
+}
+
 /// Hosts, links and connections.
 #[derive(Clone, Debug)]
 pub struct Net {
@@ -222,6 +230,8 @@ pub struct Net {
     /// Names that cannot be resolved: (by whom, whose).
     unresolved: SortedSet<(u32, u32)>,
     listening: Vec<Listening>,
+    /// Ports of a host's `localhost` that lead to a port of another host.
+    published: SortedMap<Port, Port>,
     conns: Vec<Conn>,
     free: Vec<u32>,
     /// For each process: its connections by id, sorted, since ids only grow.
@@ -237,6 +247,7 @@ impl Net {
             host_on: Vec::new(),
             unresolved: SortedSet::new(),
             listening: Vec::new(),
+            published: SortedMap::new(),
             conns: Vec::new(),
             free: Vec::new(),
             by_proc: Vec::new(),
@@ -284,6 +295,11 @@ impl Net {
         self.listening.push(listening);
     }
 
+    /// From now on a port of a host's `localhost` leads elsewhere, unless it is taken.
+    pub fn publish(&mut self, at: Port, to: Port) {
+        self.published.entry(at).or_insert(to);
+    }
+
     /// A process listens no more. Its connections stay.
     pub fn stop_listening(&mut self, proc: u32) {
         self.listening.retain(|l| l.proc != proc);
@@ -296,10 +312,10 @@ impl Net {
 
     /// The host that a name means to somebody on `at`, if it can be resolved there now.
     pub fn resolve(&self, at: u32, name: &str) -> Option<u32> {
-        let found = match name {
-            "localhost" | "127.0.0.1" | "::1" => return Some(at),
-            name => self.hosts.iter().position(|known| **known == *name),
-        };
+        if is_localhost(name) {
+            return Some(at);
+        }
+        let found = self.hosts.iter().position(|known| **known == *name);
         found.map(|of| of as u32).filter(|of| !self.unresolved.contains(&(at, *of)))
     }
 

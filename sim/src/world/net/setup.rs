@@ -7,7 +7,7 @@ use wire::drive::{ConnError, ConnId, Endpoint, Nanos};
 
 use super::super::agenda::{Agenda, Kind};
 use super::super::time::SimTime;
-use super::{Arrival, Conn, End, EndRef, Load, Net, State};
+use super::{Arrival, Conn, End, EndRef, Load, Net, State, is_localhost};
 
 const SYN_RETRIES: u32 = 6;
 const SYN_TIMEOUT: Nanos = Nanos::from_secs(1);
@@ -23,7 +23,10 @@ impl Net {
         id: ConnId,
         to: &Endpoint,
     ) {
-        let target = self.resolve(host, &to.host);
+        let (target, port) = match self.published.get(&(host, to.port)) {
+            Some(&(target, port)) if is_localhost(&to.host) => (Some(target), port),
+            _ => (self.resolve(host, &to.host), to.port),
+        };
         let end = |proc, host, conn| End {
             proc,
             incarnation,
@@ -36,7 +39,7 @@ impl Net {
             held: VecDeque::new(),
         };
         let ends = [end(proc, host, id), end(u32::MAX, target.unwrap_or(u32::MAX), ConnId(0))];
-        let initiator = self.insert(ends, to.port);
+        let initiator = self.insert(ends, port);
         let conns = &mut self.by_proc[proc as usize];
         // The id was taken when the process asked; it may have accepted others while it was busy.
         let place = conns.binary_search_by_key(&id, |(id, _)| *id).expect_err("a connection id is used once");
