@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use serde_json::{Map, Value, json};
 
 use super::commands;
-use super::land::Land;
+use super::land::{Client, Land};
 use super::shapes::{self, Word, Words};
 use crate::scenario::VERBS;
 
@@ -49,8 +49,7 @@ impl Land {
     pub fn steps(&mut self) -> Option<Value> {
         let (mut story, mut at) = (Story::default(), self.dice().scale(500, 4_000));
         for client in self.clients.clone().into_iter().filter(|client| client.later) {
-            story.free.insert(client.name.clone(), at);
-            story.add(at, json!({ "start": client.name }));
+            self.latecomer(&mut story, at, &client);
         }
         for number in 0..2 + self.dice().below(6) {
             at = self.deed(&mut story, at, number);
@@ -58,6 +57,29 @@ impl Land {
             at += if self.dice().one_in(4) { 0 } else { self.dice().scale(100, 8_000) };
         }
         Some(Value::Array(story.told()))
+    }
+
+    /// A client starts while the others are at work. It may relieve a member of its group, as in a rolling upgrade.
+    fn latecomer(&mut self, story: &mut Story, at: i64, client: &Client) {
+        let leaves = at + self.dice().scale(1_000, 15_000);
+        let comes = leaves + self.dice().scale(0, 10_000);
+        story.add(comes, json!({ "start": client.name }));
+        story.free.insert(client.name.clone(), comes);
+        let is_fellow = |other: &&Client| {
+            other.group.is_some()
+                && other.group == client.group
+                && !other.later
+                && !story.free.contains_key(&other.name)
+        };
+        let Some(fellow) = self.clients.iter().find(is_fellow).map(|other| other.name.clone()) else {
+            return;
+        };
+        if !self.dice().one_in(3) {
+            let back = comes + self.dice().scale(500, 20_000);
+            story.add(leaves, json!({ "kill": fellow }));
+            story.add(back, json!({ "start": fellow }));
+            story.free.insert(fellow, back);
+        }
     }
 
     /// Something that begins at a time; returns from when on the next one may begin.

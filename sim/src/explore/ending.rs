@@ -8,6 +8,9 @@
 //! 2. Every partition has a leader.
 //! 3. Every group becomes stable, and every producer gets messages through.
 //! 4. The producers stop, and every group reads and commits what there is.
+//! 5. In some scenarios nothing happens for many minutes, in which groups must stay stable. Then the producers start
+//!    again, and 3 and 4 come once more. Only there do Kafka's slow timers run out: those of rebalances, idle connections,
+//!    old metadata, retention and producer ids.
 //!
 //! [`Patience`] says how long each may take, and [`excuse`] who need not. They are ordinary steps, so the file that is
 //! written with them expects the same of any other build.
@@ -18,6 +21,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use serde_json::{Value, json};
 use wire::sorted::SortedSet;
 
+use super::Drawn;
 use super::excuse::{self, Subject};
 use super::patience::Patience;
 use crate::runner::evaluate::View;
@@ -44,6 +48,8 @@ enum Part {
     Lively,
     Silence,
     CaughtUp,
+    Lull,
+    Awake,
     Over,
 }
 
@@ -81,6 +87,10 @@ pub struct Ending {
     /// How many steps the file had before.
     before: usize,
     part: Part,
+    /// A lull is still to come.
+    lull: bool,
+    /// The producers that were stopped.
+    silenced: Vec<String>,
     queue: VecDeque<Next>,
     written: Written,
     /// The last one, with the time at which it began.
@@ -88,9 +98,17 @@ pub struct Ending {
 }
 
 impl Ending {
-    /// Of a scenario with so many steps, which is written there.
-    pub fn behind(before: usize, written: Written) -> Ending {
-        Ending { before, part: Part::Heal, queue: VecDeque::new(), written, last: None }
+    /// Of a drawn scenario. It is written there.
+    pub fn of(drawn: &Drawn, written: Written) -> Ending {
+        Ending {
+            before: drawn.scenario.steps.len(),
+            part: Part::Heal,
+            lull: drawn.lull,
+            silenced: Vec::new(),
+            queue: VecDeque::new(),
+            written,
+            last: None,
+        }
     }
 
     fn add(&mut self, step: Value) {
@@ -110,6 +128,8 @@ impl Ending {
             Part::Lively => self.lively(look),
             Part::Silence => self.silence(look),
             Part::CaughtUp => self.caught_up(look),
+            Part::Lull => self.lull(look),
+            Part::Awake => self.awake(),
             Part::Over => Part::Over,
         };
     }
@@ -202,6 +222,7 @@ impl Ending {
             let runs = |name: &String| excuse::runs(look, name);
             if matches!(client.kind, ClientKind::Producer { .. }) && client.processes().iter().any(runs) {
                 self.add(json!({ "stop": client.name }));
+                self.silenced.push(client.name.clone());
             }
         }
         Part::CaughtUp
@@ -230,7 +251,29 @@ impl Ending {
                 );
             }
         }
-        Part::Over
+        if std::mem::take(&mut self.lull) { Part::Lull } else { Part::Over }
+    }
+
+    fn lull(&mut self, look: &Look<'_>) -> Part {
+        let (patience, groups) = (Patience::of(look.player), excuse::groups(look));
+        let calm = groups.iter().map(|group| patience.until_calm(group).0).max();
+        self.add(json!({ "wait": Duration(calm.unwrap_or(AT_A_STRETCH)).to_string() }));
+        for group in groups {
+            let of = Subject::Calm(group.clone());
+            if excuse::beforehand(&of, look).is_none() {
+                let stable = json!({ "group": group, "state": "Stable" });
+                let step = json!({ "expect": stable, "for": patience.of_rebalance(&group).to_string() });
+                self.queue.push_back(Next { step, of: Some(of), spare: 0 });
+            }
+        }
+        Part::Awake
+    }
+
+    fn awake(&mut self) -> Part {
+        for name in std::mem::take(&mut self.silenced) {
+            self.add(json!({ "start": name }));
+        }
+        Part::Nodes { looks: 0 }
     }
 }
 

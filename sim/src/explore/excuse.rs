@@ -24,6 +24,8 @@ pub enum Subject {
     Producer(String),
     /// A group is stable.
     Group(String),
+    /// A group stays stable while nothing happens.
+    Calm(String),
     /// A group has read everything.
     Lag(String),
     /// A consumer with partitions of its own has committed for its group.
@@ -49,6 +51,8 @@ pub enum Excuse {
     NoKeysAnyMore,
     /// What was lost was not promised, and only a person can go on from there.
     Damaged,
+    /// The network itself loses or delays packets, so a session may end at any time.
+    Unreliable,
     /// It does not commit what it reads.
     NeverCommits,
     /// Partitions were added while a static member was away: who comes back takes them for assigned, as Kafka's consumer
@@ -84,6 +88,11 @@ pub fn of(subject: &Subject, look: &Look<'_>) -> Option<Excuse> {
             of_committer(look.player.scenario.clients.iter().find(|client| client.name == *name)?, look)
         }
         Subject::Group(group) => of_group(group, look),
+        Subject::Calm(group) => {
+            let network = &look.player.scenario.cluster.network;
+            let unreliable = network.loss.is_some() || network.tail.is_some();
+            of_group(group, look).or(unreliable.then_some(Excuse::Unreliable))
+        }
         Subject::Lag(group) => of_group(group, look).or_else(|| of_lag(group, look)),
     }
 }

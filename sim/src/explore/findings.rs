@@ -25,7 +25,7 @@ pub fn run(seed: u64) -> Result<Run, String> {
     let mut drawn = draw(seed);
     let options = RunOptions { reproduce: reproduce(seed), ..RunOptions::of_seed(seed) };
     let written = Written::default();
-    let ending = Ending::behind(drawn.scenario.steps.len(), written.clone());
+    let ending = Ending::of(&drawn, written.clone());
     let (line, cause) = match runner::run_on(&drawn.scenario, &options, ending) {
         Ok((outcome, _)) => {
             let tried = Tried { report: outcome.report, waits: outcome.waits };

@@ -54,6 +54,8 @@ pub struct Land {
     pub voters_change: bool,
     /// Whoever asks for a topic that is not there makes it.
     pub auto_create: bool,
+    /// At the end nothing happens for many minutes.
+    pub lull: bool,
     /// The `cleanup.policy` of topics that have none of their own.
     pub cleanup: String,
     /// Topics that are there from the start.
@@ -85,8 +87,11 @@ impl Land {
         let voters_change = !combined && controllers.len() > 1 && dice.one_in(3);
         let pace = *dice.weighted(&[(3, 1), (2, 3), (5, 8)]);
         let auto_create = dice.one_in(8);
+        // Even an idle cluster sends frames: the more, the faster its pace and the more pairs of brokers it has.
+        let lull = count <= 5 && dice.one_in(2 * pace as usize);
         Land {
             dice,
+            lull,
             pace,
             brokers,
             controllers,
@@ -181,6 +186,16 @@ impl Land {
         let can_be = |topic: &&Topic| !(before.contains(&topic.name) || keyless && topic.compacted);
         let ends: Vec<&Topic> = self.topics.iter().filter(can_be).collect();
         if ends.is_empty() { None } else { Some(self.dice.pick(&ends).name.clone()) }
+    }
+
+    /// The name of a group: often of one that has members already.
+    fn group(&mut self) -> String {
+        let taken: Vec<String> = self.clients.iter().filter_map(|client| client.group.clone()).collect();
+        if taken.is_empty() || self.dice.one_in(2) {
+            (*self.dice.pick(&GROUPS)).to_owned()
+        } else {
+            self.dice.pick(&taken).clone()
+        }
     }
 
     /// Whether somebody writes messages without keys to a topic.
@@ -375,7 +390,7 @@ impl Land {
                 1 => json!(0),
                 every => json!(every),
             },
-            ("a transactional client", "group") => json!(self.dice.pick(&GROUPS)),
+            ("a transactional client", "group") => json!(self.group()),
             // A consumer has a group, or partitions of its own.
             ("a consumer", "topics") if self.dice.one_in(4) => return away,
             ("a consumer", "topics") => {
@@ -386,7 +401,7 @@ impl Land {
                 }
                 json!(topics)
             }
-            ("a consumer", "group") if so_far.contains_key("topics") => json!(self.dice.pick(&GROUPS)),
+            ("a consumer", "group") if so_far.contains_key("topics") => json!(self.group()),
             // Who is no member commits for a group that nobody else has.
             ("a consumer", "group") if !so_far.contains_key("instances") && self.dice.one_in(2) => {
                 json!(format!("of-{}", self.clients.last()?.name))

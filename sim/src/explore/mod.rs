@@ -32,14 +32,17 @@ pub struct Drawn {
     pub document: Value,
     /// The same, read.
     pub scenario: Scenario,
+    /// Whether its end has many minutes in which nothing happens.
+    pub lull: bool,
 }
 
 /// What a seed draws: the same file each time.
 pub fn draw(seed: u64) -> Drawn {
-    let tries = (0..).filter_map(|attempt: u64| settle::settled(sketch(seed, attempt)?));
-    let (document, mut scenario) = { tries }.next().expect("some file can be run");
-    scenario.name = name(seed);
-    Drawn { document, scenario }
+    // Another attempt is another seed, far from those that anybody counts up to.
+    let mut drawn =
+        (0..).find_map(|attempt: u64| sketch(seed ^ attempt << 48)).expect("some file can be run");
+    drawn.scenario.name = name(seed);
+    drawn
 }
 
 /// The name of a drawn file.
@@ -53,9 +56,7 @@ pub fn named(name: &str) -> Option<String> {
     findings::run(seed).ok().map(|run| run.text)
 }
 
-fn sketch(seed: u64, attempt: u64) -> Option<Value> {
-    // Another attempt is another seed, far from those that anybody counts up to.
-    let seed = seed ^ attempt << 48;
+fn sketch(seed: u64) -> Option<Drawn> {
     let mut land = Land::of(seed);
     let mut file = Map::new();
     file.insert("title".to_owned(), json!("Drawn by explore"));
@@ -68,7 +69,8 @@ fn sketch(seed: u64, attempt: u64) -> Option<Value> {
     file.insert("steps".to_owned(), land.steps()?);
     file.insert("finally".to_owned(), json!({ "restore": true, "within": "10m" }));
     file.insert("limit".to_owned(), json!("24h"));
-    Some(Value::Object(file))
+    let (document, scenario) = settle::settled(Value::Object(file))?;
+    Some(Drawn { document, scenario, lull: land.lull })
 }
 
 #[cfg(test)]

@@ -46,6 +46,18 @@ impl<'a> Patience<'a> {
         told(self.stable(group))
     }
 
+    /// Until nothing of the past can make a group rebalance: its members hear of new partitions with new metadata only.
+    pub fn until_calm(&self, group: &str) -> Duration {
+        let metadata = self.longest(|client| joins(client, group), "metadata.max.age.ms");
+        let leaders = 1_000 * self.of_node("leader.imbalance.check.interval.seconds");
+        told(self.stable(group).max(2 * CLUSTER + metadata.max(leaders) + self.leapt))
+    }
+
+    /// Until the longest timer of a rebalance has run out.
+    pub fn of_rebalance(&self, group: &str) -> Duration {
+        told(CLUSTER + self.longest(|client| joins(client, group), "max.poll.interval.ms"))
+    }
+
     /// Until a group has read and committed so many records: transactions that nobody ends hide what is behind them.
     pub fn of_lag(&self, group: &str, lag: i64) -> Duration {
         let lag = u64::try_from(lag).unwrap_or(0);
