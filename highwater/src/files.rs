@@ -28,7 +28,10 @@ pub fn check(reads: &[&Path], writes: &[(&str, Option<&PathBuf>)]) -> Result<(),
             );
         }
         let Some(place) = place(path) else { continue };
-        if let Some((_, what)) = taken.iter().find(|(other, _)| *other == place) {
+        // A file may have several names: hard links, or other capitals where the file system ignores them.
+        let is_same =
+            |other: &Path| other == place || same_file::is_same_file(other, &place).unwrap_or(false);
+        if let Some((_, what)) = taken.iter().find(|(other, _)| is_same(other)) {
             return refuse(&format!("this file {what}, and would be overwritten"), "name another file");
         }
         taken.push((place, format!("is that of {option}")));

@@ -34,12 +34,12 @@ const CLIENT_PORTS: (u64, u64) = (32_768, 28_232);
 
 /// Writes a capture of all frames whose bytes are known.
 pub fn write(film: &Film, out: impl Write) -> Result<(), String> {
-    let mut out = PcapNgWriter::new(out).map_err(|e| e.to_string())?;
+    let mut out = PcapNgWriter::new(out).map_err(cause)?;
     // Ethernet, with time stamps in nanoseconds.
     let mut interface = InterfaceDescriptionBlock::new(pcap_file::DataLink::ETHERNET, 0);
     interface.options.push(InterfaceDescriptionOption::IfTsResol(9));
-    out.write_pcapng_block(interface).map_err(|e| e.to_string())?;
-    out.write_pcapng_block(names(film)).map_err(|e| e.to_string())?;
+    out.write_pcapng_block(interface).map_err(cause)?;
+    out.write_pcapng_block(names(film)).map_err(cause)?;
     let mut conversations: SortedMap<u64, Conversation> = SortedMap::new();
     for (flight, bytes) in film.frames.iter().zip(&film.contents).filter(|(_, bytes)| !bytes.is_empty()) {
         let number = conversations.len() as u64;
@@ -62,10 +62,18 @@ pub fn write(film: &Film, out: impl Write) -> Result<(), String> {
                 data: Cow::Owned(packet),
                 options: told.into_iter().collect(),
             };
-            out.write_pcapng_block(block).map_err(|e| e.to_string())?;
+            out.write_pcapng_block(block).map_err(cause)?;
         }
     }
     out.into_inner().flush().map_err(|e| e.to_string())
+}
+
+/// The library calls every error of the system one of reading.
+fn cause(error: pcap_file::PcapError) -> String {
+    match error {
+        pcap_file::PcapError::IoError(error) => error.to_string(),
+        other => other.to_string(),
+    }
 }
 
 /// The names of all hosts, for Wireshark's columns.

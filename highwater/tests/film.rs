@@ -42,7 +42,12 @@ fn a_film_is_written_plain_or_compressed() {
 #[test]
 fn a_film_overwrites_nothing_that_is_read() {
     let folder = folder("film-refused");
-    for (film, why) in [("lab.json", "would be overwritten"), ("none/a.json", "its folder is not there")] {
+    std::fs::hard_link(folder.join("lab.json"), folder.join("linked.json")).unwrap();
+    for (film, why) in [
+        ("lab.json", "would be overwritten"),
+        ("linked.json", "would be overwritten"),
+        ("none/a.json", "its folder is not there"),
+    ] {
         let done = highwater(&folder, &["run", "lab.json", "--film", film]);
         let told = String::from_utf8_lossy(&done.stderr).into_owned();
         assert!(done.status.code() == Some(2) && told.contains(why), "{told}");

@@ -78,7 +78,7 @@ pub fn shrink(
     tell: &mut dyn FnMut(&Progress),
 ) -> Option<Shrunk> {
     let limit = Duration(((report.virtual_seconds * 1.5 + 120.0) * 1e9) as u64);
-    let pool = rayon::ThreadPoolBuilder::new().num_threads(limits.jobs).build().ok()?;
+    let pool = crate::sweep::pool::threads(limits.jobs).ok()?;
     let limit = Duration(limit.0 + patience(&report));
     let (best, report) = first_story(document, &report, seed, goal, limit)?;
     let shown = |story: &FixedSteps| shows(&story.document(), seed, limit, goal).is_some();

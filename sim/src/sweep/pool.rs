@@ -88,6 +88,12 @@ impl Shared {
     }
 }
 
+/// Threads for so many jobs, or one for each core if it is 0. Thousands of them would only use up the system's.
+pub fn threads(jobs: usize) -> Result<rayon::ThreadPool, rayon::ThreadPoolBuildError> {
+    const MOST: usize = 512;
+    rayon::ThreadPoolBuilder::new().num_threads(jobs.min(MOST)).build()
+}
+
 /// Makes `count` runs with so many threads (0: as many as there are cores), within so many seconds. `each` takes them in
 /// order; after ^C it also takes those that are finished behind a gap. An error is a world that cannot be built.
 pub fn run<T: Send + 'static>(
@@ -98,8 +104,7 @@ pub fn run<T: Send + 'static>(
     mut each: impl FnMut(T) -> ControlFlow<()>,
 ) -> Result<Ended, String> {
     listen();
-    let pool =
-        rayon::ThreadPoolBuilder::new().num_threads(jobs).build().map_err(|e| format!("error: {e}"))?;
+    let pool = threads(jobs).map_err(|e| format!("error: {e}"))?;
     let (shared, (send, finished)) = (Arc::new(Shared::default()), mpsc::channel());
     let theirs = shared.clone();
     // The threads are left alone after ^C: what they have begun is not waited for.
