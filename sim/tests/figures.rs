@@ -180,3 +180,37 @@ fn a_run_that_shows_nothing_does_not_pass() {
     let cut = json!([{ "cut": { "between": [["billing"], ["brokers"]] } }, { "wait": "3s" }]);
     fails(&sheet(topic, deaf, cut), "billing shows nothing");
 }
+
+#[test]
+fn a_client_with_a_wrong_name_or_address_is_told_which() {
+    let beside_shop = |client: Value| {
+        let clients = json!({ "shop": { "producer": { "topic": "orders" } }, "other": client });
+        sheet(json!({ "name": "orders" }), clients, json!([{ "wait": "6s" }]))
+    };
+    let (no_topic, no_partition) = ("topic payments does not exist", "topic orders has no partition 1");
+    let astray = json!({ "bootstrap.servers": "broker-1:1" });
+    for (client, why) in [
+        (json!({ "consumer": { "topics": ["payments"], "group": "g" } }), no_topic),
+        (json!({ "consumer": { "partitions": ["orders-1"] } }), no_partition),
+        (json!({ "producer": { "topic": "orders", "partition": 1 } }), no_partition),
+        (
+            json!({ "producer": { "topic": "orders", "config": astray } }),
+            "no broker told it who leads orders",
+        ),
+        (json!({ "transactional": { "from": "orders", "to": "payments", "group": "g" } }), no_topic),
+        (json!({ "transactional": { "from": "payments", "to": "orders", "group": "g" } }), no_topic),
+    ] {
+        fails(&beside_shop(client), why);
+    }
+    passes(&beside_shop(json!({ "consumer": { "topics": ["payments"], "group": "g", "start": "later" } })));
+    passes(&beside_shop(json!({ "consumer": { "topics": ["payments", "orders"], "group": "g" } })));
+}
+
+#[test]
+fn a_copier_ends_on_a_record_that_it_can_never_send() {
+    let copier =
+        json!({ "from": "orders", "to": "orders", "group": "g", "config": { "max.request.size": 50 } });
+    let clients =
+        json!({ "shop": { "producer": { "topic": "orders" } }, "copier": { "transactional": copier } });
+    fails(&sheet(json!({ "name": "orders" }), clients, json!([{ "wait": "6s" }])), "max.request.size");
+}

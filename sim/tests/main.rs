@@ -3,6 +3,7 @@
 mod anomalies;
 mod chaos;
 mod describe;
+mod extremes;
 mod faults;
 mod figures;
 mod film;

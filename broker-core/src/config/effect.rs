@@ -6,11 +6,13 @@
 
 use super::listeners::protocols;
 use super::{node_key, topic_key};
+use crate::coordinator::group::consumer::assignor::Assignor;
 
 /// A setting, the values that are carried out beside its default, and what is missing.
 type Missing = (&'static str, &'static [&'static str], &'static str);
 
 const CLASS: &str = "classes of Java cannot be loaded";
+const ASSIGNORS: &str = "classes of Java cannot be loaded: there are the assignors uniform and range";
 const TIERED: &str = "there is no tiered storage yet";
 const PLAIN: &str = "there is no TLS and no SASL yet: use PLAINTEXT";
 const CONNECTIONS: &str = "connections are not limited yet";
@@ -52,6 +54,9 @@ pub fn without_effect(of_topic: bool, name: &str, value: &str) -> Option<&'stati
     if name == "listener.security.protocol.map" {
         let protocols = protocols(Some(value)).ok().flatten()?;
         return protocols.iter().any(|(_, protocol)| protocol != "PLAINTEXT").then_some(PLAIN);
+    }
+    if name == "group.consumer.assignors" {
+        return value.split(',').any(|name| Assignor::configured(name).is_none()).then_some(ASSIGNORS);
     }
     let (table, key) = if of_topic { (TOPIC, topic_key(name)) } else { (NODE, node_key(name)) };
     let (_, fine, why) = table.iter().find(|(known, ..)| *known == name)?;

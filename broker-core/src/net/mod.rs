@@ -224,7 +224,10 @@ impl Net {
     }
 
     fn respond_frame(&mut self, out: &mut Outputs, token: RequestToken, frame: Result<Rope, EncodeError>) {
-        let frame = frame.unwrap_or_else(|e| panic!("the answer to {} v{}: {e}", token.key, token.version));
+        let frame = match frame {
+            Ok(frame) => frame,
+            Err(error) => return self.cannot_respond(out, token, &error),
+        };
         match token.envelope {
             None => self.respond_encoded(out, token, frame),
             Some(envelope) => {
@@ -232,6 +235,17 @@ impl Net {
                 let wrapped = EnvelopeResponse { response_data: Some((&data[..]).into()), error_code: 0 };
                 self.respond_envelope(out, token, envelope, &wrapped);
             }
+        }
+    }
+
+    /// The text of an error may repeat a name that just fitted into the request, and so be too long for the answer.
+    #[cold]
+    #[inline(never)]
+    fn cannot_respond(&mut self, out: &mut Outputs, token: RequestToken, error: &EncodeError) {
+        let why = alloc::format!("the answer to {} v{}: {error}", token.key, token.version);
+        assert!(matches!(error, EncodeError::TooLong { .. }), "{why}");
+        if !self.refuse_envelope(out, token, wire::error::ErrorCode::UNKNOWN_SERVER_ERROR.0) {
+            self.close(out, token.conn, why);
         }
     }
 

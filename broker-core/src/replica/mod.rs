@@ -186,7 +186,8 @@ fn due(date: &mut Instant, now: Instant, every: Nanos) -> bool {
     if *date > now {
         return false;
     }
-    *date = now + Nanos(every.0.max(1));
+    // Kafka's scheduler runs a task without a period once.
+    *date = if every == Nanos::ZERO { Instant::NEVER } else { now + every };
     true
 }
 

@@ -528,6 +528,9 @@ fn plan(spec: &CommandSpec, terminal: &mut Terminal<'_>) -> Ran<Plan> {
     let header_key_size = number("record-header-key-size", 0, "non-negative integer")?;
     let header_size = number("record-header-size", -1, "non-negative integer or -1 for null header value")?;
     let headers = number("num-headers", 0, "non-negative integer")?;
+    // An empty header is an object too.
+    let of_headers = headers.saturating_mul(32 + header_key_size + header_size);
+    Exception::unless_in_heap(of_headers.saturating_add(key_size + value_size))?;
     let settings = spec.settings(options.value("command-config")?)?;
     let bootstrap = spec
         .bootstrap_servers(options.required("bootstrap-server")?)

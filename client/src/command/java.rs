@@ -135,14 +135,16 @@ pub(super) fn log_time(wall_ms: i64) -> String {
 /// (`Utils.getDateTime`).
 pub(super) fn wall_ms_of(text: &str) -> Option<i64> {
     let (date, time) = text.split_once('T')?;
-    let mut date = date.splitn(3, '-').map(|part| part.parse::<i64>().ok());
+    // Small enough for any sum of them to be a time.
+    let number = |part: &str| part.parse::<i64>().ok().filter(|n| (0..100_000_000).contains(n));
+    let mut date = date.splitn(3, '-').map(number);
     let (year, month, day) = (date.next()??, date.next()??, date.next()??);
     let zone_at = time.find(['Z', '+', '-']);
     let (time, zone) = time.split_at(zone_at.unwrap_or(time.len()));
     let mut time = time.splitn(3, ':');
-    let (hour, minute): (i64, i64) = (time.next()?.parse().ok()?, time.next()?.parse().ok()?);
+    let (hour, minute) = (number(time.next()?)?, number(time.next()?)?);
     let (second, ms) = time.next()?.split_once('.')?;
-    let (second, ms): (i64, i64) = (second.parse().ok()?, ms.parse().ok()?);
+    let (second, ms) = (number(second)?, number(ms)?);
     let valid = (1..=12).contains(&month) && (1..=31).contains(&day);
     let minutes = days_since_1970(year, month, day) * 1_440 + hour * 60 + minute - zone_minutes(zone)?;
     valid.then_some((minutes * 60 + second) * 1_000 + ms)
@@ -153,7 +155,7 @@ fn zone_minutes(zone: &str) -> Option<i64> {
     match (zone, digits.len()) {
         ("" | "Z", _) => Some(0),
         (_, 2) => Some(digits.parse::<i64>().ok()? * 60),
-        (_, 4) => Some(digits[..2].parse::<i64>().ok()? * 60 + digits[2..].parse::<i64>().ok()?),
+        (_, 4) => Some(digits.get(..2)?.parse::<i64>().ok()? * 60 + digits[2..].parse::<i64>().ok()?),
         _ => None,
     }
     .map(|minutes| if zone.starts_with('-') { -minutes } else { minutes })

@@ -344,7 +344,7 @@ impl Load {
             NewRecord { partition: None, timestamp, key, value: Some(value.as_bytes()), headers: &[], made };
         let sent = self.producer.send(now, self.topic, &record, out);
         if let (Some(created), Ok(_)) = (&mut self.created, &sent) {
-            *created += now.wall_ms - self.start.wall_ms;
+            *created = created.saturating_add(now.wall_ms - self.start.wall_ms);
         }
         sent
     }

@@ -191,6 +191,17 @@ impl CommandProcess {
 
     /// Takes one input.
     pub fn handle(&mut self, now: Now, input: Input, codecs: &dyn Codecs, out: &mut Outputs) {
+        let first = out.items.len();
+        self.pass(now, input, codecs, out);
+        // A client may end the process in the middle of the tool's work.
+        if let Some(exit) = out.items[first..].iter().position(|output| matches!(output, Output::Exit { .. }))
+        {
+            out.items.truncate(first + exit + 1);
+            self.state = State::Ended;
+        }
+    }
+
+    fn pass(&mut self, now: Now, input: Input, codecs: &dyn Codecs, out: &mut Outputs) {
         match &mut self.state {
             State::Calls(calls) => match input {
                 Input::Stop => calls.end(TERMINATED, out),
@@ -208,7 +219,6 @@ impl CommandProcess {
                 let name = self.spec.words.first().map_or("", String::as_str);
                 out.items.push(Output::Stderr(format!("{name}: command not found\n")));
                 out.items.push(Output::Exit { code: 127 });
-                self.state = State::Ended;
             }
             State::Ended => {}
         }

@@ -40,6 +40,15 @@ impl Exception {
         Exception { class, message: Some(message.into()), cause: None, suppressed: Vec::new() }
     }
 
+    /// Throws if so many bytes do not fit into the 256 MiB that Kafka's scripts give to most tools.
+    pub fn unless_in_heap(bytes: i64) -> Result<(), Exception> {
+        if bytes < 256 << 20 {
+            Ok(())
+        } else {
+            Err(Exception::new("java.lang.OutOfMemoryError", "Java heap space"))
+        }
+    }
+
     /// An exception without a message of its own: it takes that of its cause.
     pub fn wrapping(class: &'static str, cause: Exception) -> Exception {
         let message = Some(cause.text());

@@ -23,6 +23,7 @@ use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+use wire::EncodeError;
 use wire::drive::{Endpoint, Instant, Nanos};
 use wire::frame::{decode_response, encode_request};
 use wire::{ApiKey, DecodeError, Request, Rope, VersionRange};
@@ -282,10 +283,14 @@ impl<C> NetworkClient<C> {
         call: C,
         out: &mut Outputs,
     ) {
-        let version = options.version;
-        self.send_with(now, id, R::KEY, options, call, out, |correlation, client_id| {
-            encode(version, correlation, client_id, request)
-        });
+        let frame = self.encode(options.version, request, out);
+        self.send_with(now, id, R::KEY, options, call, out, |_, _| frame);
+    }
+
+    /// The frame of the next request. A text of the user's that fits into none ends the process, as it does in Java.
+    fn encode<'r, R: Request<'r>>(&self, version: i16, request: &R, out: &mut Outputs) -> Rope {
+        encode_request(version, self.next_correlation, Some(&self.settings.client_id), request)
+            .unwrap_or_else(|error| end_unsent(R::KEY, &error, out))
     }
 
     /// The same for a request that `encode` makes a frame of, size included, with its correlation id and the client's.
@@ -377,8 +382,8 @@ impl<C> NetworkClient<C> {
         (deadline, kind): (Instant, Kind<C>),
         out: &mut Outputs,
     ) {
-        let form = |correlation, client_id: &str| encode(version, correlation, client_id, request);
-        let correlation = self.transmit_frame(now, at, form, out);
+        let frame = self.encode(version, request, out);
+        let correlation = self.transmit_frame(now, at, |_, _| frame, out);
         self.nodes[at].sent(now, InFlight { correlation, key: R::KEY, version, deadline, kind });
     }
 
@@ -445,7 +450,15 @@ pub(crate) fn sooner(a: Option<Instant>, b: Option<Instant>) -> Option<Instant> 
     }
 }
 
-fn encode<'r, R: Request<'r>>(version: i16, correlation: i32, client_id: &str, request: &R) -> Rope {
-    encode_request(version, correlation, Some(client_id), request)
-        .expect("a request is built for the version in which it is sent")
+/// Ends the process. The empty frame is never sent: a command drops what comes behind its end.
+#[cold]
+fn end_unsent(key: ApiKey, error: &EncodeError, out: &mut Outputs) -> Rope {
+    let EncodeError::TooLong { len } = error else {
+        panic!("a {key} request is built for the version in which it is sent: {error}")
+    };
+    out.items.push(Output::Stderr(alloc::format!(
+        "java.lang.RuntimeException: a field of {key} is too long to be serialized: {len} bytes, expected at most 32767\n"
+    )));
+    out.items.push(Output::Exit { code: 1 });
+    Rope::default()
 }

@@ -11,7 +11,7 @@ use wire::messages::metadata_response::{MetadataResponse, MetadataResponseBroker
 use wire::{ApiKey, Rope};
 
 use super::node::{InFlight, Kind, State};
-use super::{CONTROLLERS, Choice, NetworkClient, encode};
+use super::{CONTROLLERS, Choice, NetworkClient};
 use crate::backoff::below;
 use crate::event::ClientEvent;
 use crate::io::{Output, Outputs};
@@ -78,15 +78,14 @@ impl<C> NetworkClient<C> {
             return;
         };
         let deadline = now + self.settings.request_timeout;
-        let correlation = self.correlation();
-        let client_id = &self.settings.client_id;
         let frame = if of_controllers {
             let request =
                 DescribeClusterRequest { endpoint_type: CONTROLLERS, ..DescribeClusterRequest::default() };
-            encode(version, correlation, client_id, &request)
+            self.encode(version, &request, out)
         } else {
-            encode(version, correlation, client_id, &self.metadata.request(version))
+            self.encode(version, &self.metadata.request(version), out)
         };
+        let correlation = self.correlation();
         let node = &mut self.nodes[at];
         node.sent(now, InFlight { correlation, key, version, deadline, kind: Kind::Metadata });
         let conn = node.conn.expect("a ready node has a connection");

@@ -13,6 +13,7 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use wire::Codecs;
 use wire::drive::{Endpoint, Instant, Nanos, Now};
+use wire::error::ErrorCode;
 use wire::sorted::{SortedMap, SortedSet};
 
 use super::polled::message_of;
@@ -376,6 +377,11 @@ impl TransactionalClient {
                 Err(SendError::Blocked) => break,
                 Err(SendError::Refused(error)) => {
                     self.tell_processed(from..record, began, out);
+                    // The next transaction would be refused the same record, and in no time.
+                    if matches!(error.code, ErrorCode::MESSAGE_TOO_LARGE | ErrorCode::INVALID_TOPIC_EXCEPTION)
+                    {
+                        return self.fail(&error, Some(TransactionEnd::Aborted), out);
+                    }
                     return self.abort_or_fail(now, &error, TransactionEnd::Aborted, out);
                 }
             }

@@ -114,11 +114,7 @@ pub fn holds(expect: &Expect, view: &dyn View) -> Result<String, String> {
         Subject::Violation(want) => {
             let found = view.violations();
             let all = || {
-                if found.is_empty() {
-                    "nothing was found".to_owned()
-                } else {
-                    format!("found: {}", join(found.iter()))
-                }
+                if found.is_empty() { "no violation".to_owned() } else { join(found.iter()) }
             };
             let holds = match want {
                 Want::Not(inner) => !matches!(&**inner, Want::Word(name) if view.has_violation(name)),

@@ -428,7 +428,7 @@ impl Observer {
         }
         if let (Role::Client(role), ProcEvent::Killed | ProcEvent::Started { .. }) = (role, event) {
             // Who was started again has its time before it.
-            self.each_stats(role, |s| s.killed = matches!(event, ProcEvent::Killed));
+            self.each_stats(role, |s| (s.started, s.killed) = (true, matches!(event, ProcEvent::Killed)));
         }
         if let (Role::Client(role), ProcEvent::OpenFailed { why }) = (role, event) {
             self.each_stats(role, |s| s.ended = Some(why.clone()));

@@ -2,7 +2,7 @@
 //!
 //! Somebody wrote them down to see what becomes of their messages. A run that cannot tell proves nothing and does not
 //! pass, unless an expectation of the file says that nothing was to get through. Clients that were never started, and
-//! consumers for which there was nothing, are as the file wants them.
+//! consumers whose topics stayed empty, are as the file wants them.
 
 use super::evaluate::{number, word};
 use super::liveness;
@@ -42,12 +42,19 @@ impl Player {
             }
             let why = match (&stats.ended, &client.kind) {
                 (Some(why), _) => Some(format!("it ended by an error: {}", why.trim_end_matches('.'))),
-                (None, ClientKind::Producer { topic, .. }) if stats.sent > 0 => {
+                (None, ClientKind::Producer { topic, partition, .. }) if stats.sent > 0 => {
                     let count = if stats.sent == 1 { "its message was not" } else { "no message was" };
-                    Some(format!("{count} acknowledged{}", self.refused(topic, stats)))
+                    Some(format!("{count} acknowledged{}", self.refused(topic, *partition, stats)))
                 }
-                (None, ClientKind::Transactional { to, .. }) if stats.received > 0 => {
-                    Some(format!("no transaction was committed{}", self.refused(to, stats)))
+                (None, ClientKind::Transactional { to, .. }) if stats.received + stats.failed > 0 => {
+                    Some(format!("no transaction was committed{}", self.refused(to, None, stats)))
+                }
+                (None, ClientKind::Transactional { from, .. }) if stats.started => {
+                    self.never_there([(from, None)])
+                }
+                (None, ClientKind::Consumer { topics, partitions, .. }) if stats.started => {
+                    let own = partitions.iter().map(|(topic, partition)| (topic, Some(*partition)));
+                    self.never_there(topics.iter().map(|topic| (topic, None)).chain(own))
                 }
                 _ => None,
             };
@@ -70,11 +77,35 @@ impl Player {
     }
 
     /// Why nothing was written to a topic, as far as it is known.
-    fn refused(&self, topic: &str, stats: &ClientStats) -> String {
-        if !self.observer.partitions.keys().any(|(known, _)| known == topic) {
-            return format!(": topic {topic} does not exist");
+    fn refused(&self, topic: &str, partition: Option<i32>, stats: &ClientStats) -> String {
+        match (self.absent(topic, partition), stats.last_error) {
+            (Some(why), _) => format!(": {why}"),
+            // Kafka's name for a `send` that still waited for metadata when its producer was closed.
+            (None, Some("UNKNOWN_SERVER_ERROR")) if !stats.has_sent_batch => {
+                format!(": no broker told it who leads {topic}")
+            }
+            (None, error) => error.map_or(String::new(), |error| format!(": {error}")),
         }
-        stats.last_error.map_or(String::new(), |error| format!(": {error}"))
+    }
+
+    /// Says so if a topic does not exist, or a partition of it.
+    fn absent(&self, topic: &str, partition: Option<i32>) -> Option<String> {
+        let count = self.observer.partitions.keys().filter(|(known, _)| known == topic).count();
+        match partition {
+            _ if count == 0 => Some(format!("topic {topic} does not exist")),
+            Some(number) if number as usize >= count => {
+                Some(format!("topic {topic} has no partition {number}"))
+            }
+            _ => None,
+        }
+    }
+
+    /// Says so if nothing of what a client is to read has ever existed.
+    fn never_there<'a>(&self, read: impl IntoIterator<Item = (&'a String, Option<i32>)>) -> Option<String> {
+        let never = |(topic, partition): (&String, _)| {
+            self.absent(topic, partition).filter(|_| !self.observer.judge.was_deleted(topic))
+        };
+        read.into_iter().map(never).collect::<Option<Vec<String>>>()?.into_iter().next()
     }
 }
 

@@ -32,6 +32,10 @@ pub struct ClientStats {
     pub duplicated: u64,
     /// Kafka's name of the last refused attempt.
     pub last_error: Option<&'static str>,
+    /// Some batch has left it.
+    pub has_sent_batch: bool,
+    /// It has run at some time.
+    pub started: bool,
     /// It was killed, and not started again.
     pub killed: bool,
     /// Why it ended by an error, if it did.
@@ -55,6 +59,8 @@ impl Default for ClientStats {
             lost: 0,
             duplicated: 0,
             last_error: None,
+            has_sent_batch: false,
+            started: false,
             killed: false,
             ended: None,
             acks: Series::default(),

@@ -34,6 +34,17 @@ pub(super) fn string(tree: &Tree) -> Result<String, Problem> {
     text(tree).map(str::to_owned)
 }
 
+/// A text that is sent in requests. Kafka's protocol has room for 32,767 bytes, and clients make longer names of some.
+pub(super) fn sendable(tree: &Tree) -> Result<String, Problem> {
+    const MOST: usize = 32_700;
+    let text = super::values::scalar_of(tree);
+    if text.len() <= MOST {
+        return Ok(text);
+    }
+    let why = format!("found a text of {} bytes, expected at most {MOST}", text.len());
+    Err(Problem::new(tree.span.clone(), why).help("shorten it: Kafka's protocol has no room for it"))
+}
+
 /// A whole number that its type holds.
 pub(super) fn whole<T: TryFrom<i64>>(tree: &Tree) -> Result<T, Problem> {
     let number = tree.integer().and_then(|n| T::try_from(n).ok());

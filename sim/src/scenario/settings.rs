@@ -14,8 +14,7 @@ use wire::sorted::SortedMap;
 
 use super::nearest::nearest;
 use super::tree::{Entry, Tree};
-use super::values::scalar_of;
-use super::{Client, Commit, NodeDef, Scenario, node_config};
+use super::{Client, Commit, NodeDef, Scenario, node_config, read};
 use crate::problem::Problem;
 
 /// Whose settings stand in a place.
@@ -35,12 +34,17 @@ pub(super) enum Whose {
 pub(super) fn settings(tree: Option<&Tree>, whose: Whose) -> Result<SortedMap<String, String>, Problem> {
     let mut settings = SortedMap::new();
     for entry in tree.map_or(&[][..], Tree::entries) {
-        let value = scalar_of(&entry.value);
+        let value = read::sendable(&entry.value)?;
         match whose {
             Whose::Node => node(entry, &value)?,
             Whose::Topic => topic(entry, &value)?,
             // Where to begin is the runner's business; it looks at this one itself.
             Whose::Client(_) | Whose::Both if entry.key == "bootstrap.servers" => {}
+            Whose::Client(_) | Whose::Both
+                if entry.key == "interceptor.classes" && !value.trim().is_empty() =>
+            {
+                has_effect(entry, Some("classes of Java cannot be loaded"))?;
+            }
             Whose::Client(kind) => client_setting(entry, kind, &value)?,
             Whose::Both => both_settings(entry, &value)?,
         }

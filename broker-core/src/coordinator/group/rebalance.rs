@@ -142,6 +142,10 @@ pub(super) fn uuid_text(id: &Uuid) -> String {
 
 fn join_as_new(cx: &mut Cx<'_, '_>, group: &mut Classic, join: &Join) -> Result<(), ErrorCode> {
     let id = new_member_id(cx, join);
+    // Neither an answer nor the group's record could hold it.
+    if id.len() > i16::MAX as usize {
+        return Err(ErrorCode::UNKNOWN_SERVER_ERROR);
+    }
     if let Some(instance) = &join.instance {
         return match group.statics.get(instance).cloned() {
             Some(old) => replace_static(cx, group, &old, id, join),

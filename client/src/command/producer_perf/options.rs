@@ -92,6 +92,7 @@ pub(super) fn read(spec: &CommandSpec, rng: &mut Rng, terminal: &mut Terminal<'_
     if size.is_some_and(|size| size <= 0) {
         return Err(misuse("--record-size should be greater than zero.").into());
     }
+    Exception::unless_in_heap(size.map_or(0, i64::from))?;
     check_settings(&arguments)?;
     let duration = integer::<i64>(&arguments, "--transaction-duration-ms", "Long")?;
     if duration.is_some_and(|ms| ms <= 0) {

@@ -77,6 +77,7 @@ impl Observer {
                     s.last_error = Some(error);
                 });
             }
+            ClientEvent::BatchSent { .. } => self.each_stats(role, |s| s.has_sent_batch = true),
             ClientEvent::BatchRetried { error, .. } => {
                 let error = *error;
                 self.each_stats(role, |s| s.last_error = Some(error));

@@ -81,7 +81,7 @@ fn client(name: &str, kind: &str, tree: &Tree, cluster: &Cluster) -> Result<Clie
         "transactional" => ClientKind::Transactional {
             from: read::string(tree.need("from")?)?,
             to: read::string(tree.need("to")?)?,
-            group: read::string(tree.need("group")?)?,
+            group: read::sendable(tree.need("group")?)?,
             transaction_size: tree.maybe("transaction_size", read::whole)?.unwrap_or(1),
             abort_every: tree.maybe("abort_every", read::whole)?.unwrap_or(0),
             processing,
@@ -102,7 +102,7 @@ fn client(name: &str, kind: &str, tree: &Tree, cluster: &Cluster) -> Result<Clie
         config,
         later: text("start").as_deref() == Some("later"),
         instances: tree.maybe("instances", read::whole)?.unwrap_or(1),
-        rack: text("rack"),
+        rack: tree.maybe("rack", read::sendable)?,
         kind,
     };
     client_starts(tree, &client)?;
@@ -187,7 +187,7 @@ fn consumer(tree: &Tree, processing: Duration) -> Result<ClientKind, Problem> {
         Some("none") => Commit::None,
         _ => Commit::Auto,
     };
-    let group = tree.field("group").and_then(Tree::text).map(str::to_owned);
+    let group = tree.maybe("group", read::sendable)?;
     Ok(ClientKind::Consumer { topics, group, partitions, from, processing, commit })
 }
 

@@ -120,7 +120,7 @@ fn push_node(
         broker,
         controller,
         voter: controller && voter.and_then(Tree::boolean).unwrap_or(true),
-        rack: def.and_then(|d| d.field("rack")).and_then(Tree::text).map(str::to_owned),
+        rack: def.and_then(|d| d.field("rack")).map(read::sendable).transpose()?,
         config: settings(def.and_then(|d| d.field("config")), Whose::Node)?,
     });
     Ok(())

@@ -1,5 +1,10 @@
 //! kafka-* commands: the line is split as a POSIX shell splits it.
 
+use client::command::{CommandProcess, CommandSpec};
+use client::{Input, Output, Outputs, Rng};
+use codecs::StdCodecs;
+use rand_core::SeedableRng;
+use wire::drive::Now;
 use wire::sorted::SortedMap;
 
 use super::{Form, Written};
@@ -249,7 +254,32 @@ pub(in crate::scenario) fn client_words(value: &Tree, nodes: &[&str]) -> Result<
             Problem::new(value.span.clone(), text).help("use the name of a broker, as in \"broker-1:9092\"")
         );
     }
-    Ok(words)
+    match error_at_start(&words, nodes) {
+        Some(error) => {
+            Err(Problem::new(value.span.clone(), format!("this command fails each time: {error}"))
+                .help("check its options, and use the name of a broker, as in \"broker-1:9092\""))
+        }
+        None => Ok(words),
+    }
+}
+
+/// What a tool says if it fails before it asks anybody. Nobody reads what an admin client prints, so a run would not
+/// tell.
+fn error_at_start(words: &[String], nodes: &[&str]) -> Option<String> {
+    let mut spec = CommandSpec { words: words.to_vec(), ..CommandSpec::default() };
+    spec.resolve(|host| nodes.contains(&host));
+    let (mut tool, mut out) = (CommandProcess::new(spec, Rng::seed_from_u64(0)), Outputs::new(0));
+    tool.handle(Now::default(), Input::Start, &StdCodecs, &mut out);
+    if !matches!(out.items.last(), Some(Output::Exit { code: 1.. })) {
+        return None;
+    }
+    let printed = out.items.iter().filter_map(|output| match output {
+        Output::Stdout(text) | Output::Stderr(text) => Some(text.as_str()),
+        _ => None,
+    });
+    let lines: Vec<&str> = printed.flat_map(str::lines).filter(|line| !line.is_empty()).collect();
+    let cause = lines.iter().rev().find_map(|line| line.strip_prefix("Caused by: "));
+    Some(cause.or(lines.first().copied()).unwrap_or_default().to_owned())
 }
 
 fn check_node(value: &Tree, on: Option<&str>, nodes: &[&str]) -> Result<(), Problem> {

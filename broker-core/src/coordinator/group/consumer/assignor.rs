@@ -33,6 +33,15 @@ impl Assignor {
         }
     }
 
+    /// The assignor that a broker's setting means: by its name, or by that of Kafka's class.
+    pub fn configured(name: &str) -> Option<Assignor> {
+        match name.trim().rsplit('.').next()? {
+            "UniformAssignor" => Some(Assignor::Uniform),
+            "RangeAssignor" => Some(Assignor::Range),
+            name => Assignor::named(name),
+        }
+    }
+
     /// Its name.
     pub fn name(self) -> &'static str {
         match self {

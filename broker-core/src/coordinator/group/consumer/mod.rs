@@ -76,17 +76,7 @@ fn session_timeout(config: &NodeConfig, image: &MetadataImage, group: &str) -> N
 /// The assignors of the broker, the default one first.
 fn assignors(config: &NodeConfig) -> Vec<Assignor> {
     let names = config.node_value(Default::default(), "group.consumer.assignors").unwrap_or("uniform,range");
-    let named = |name: &str| {
-        Assignor::named(name.trim().rsplit('.').next().unwrap_or("")).or_else(|| {
-            // By the names of Kafka's classes too.
-            match name.trim().rsplit('.').next() {
-                Some("UniformAssignor") => Some(Assignor::Uniform),
-                Some("RangeAssignor") => Some(Assignor::Range),
-                _ => None,
-            }
-        })
-    };
-    let known: Vec<Assignor> = names.split(',').filter_map(named).collect();
+    let known: Vec<Assignor> = names.split(',').filter_map(Assignor::configured).collect();
     if known.is_empty() { alloc::vec![Assignor::Uniform, Assignor::Range] } else { known }
 }
 

@@ -1,0 +1,122 @@
+//! Texts and numbers at the ends of their ranges: each is refused, or works. Nothing stops on an assertion.
+
+use reports::Verdict;
+use serde_json::{Value, json};
+use sim::runner::{self, RunOptions};
+use sim::scenario::{self, Scenario};
+
+/// A small scenario with something else in one place.
+fn with(pointer: &str, value: Value) -> Result<Scenario, String> {
+    let mut file = json!({
+        "title": "Extremes",
+        "cluster": { "brokers": 2, "controllers": 1, "config": {} },
+        "topics": [{ "name": "t", "replication_factor": 2, "config": {} }],
+        "clients": { "c": { "producer": { "topic": "t", "count": 3, "config": {} } } },
+        "steps": [{ "wait": "1s" }, { "wait": "1s" }],
+    });
+    *file.pointer_mut(pointer).unwrap() = value;
+    let sheet = scenario::parse("extremes.json".as_ref(), file.to_string());
+    sheet.and_then(|sheet| sheet.variant(None)).map_err(|error| error.to_string())
+}
+
+fn passes(pointer: &str, value: Value) {
+    let report = runner::run(&with(pointer, value).unwrap(), &RunOptions::of_seed(1)).unwrap().report;
+    assert_eq!(report.verdict, Verdict::Pass, "{:?}", report.why);
+}
+
+fn is_refused(pointer: &str, value: Value, why: &str) {
+    let told = with(pointer, value).unwrap_err();
+    assert!(told.contains(why) && told.contains("extremes.json:1:"), "{told}");
+}
+
+fn command_fails(line: &str, why: &str) {
+    let line = format!("{line} --bootstrap-server broker-1:9092");
+    passes("/steps/1", json!({ "command": line, "exit": 1, "prints_error": [why] }));
+}
+
+#[test]
+fn a_node_outlives_a_name_that_fits_into_the_request_and_not_into_the_answer() {
+    let name = "a".repeat(32_760);
+    command_fails(&format!("kafka-topics --create --topic {name}"), "UnknownServerException");
+    command_fails(
+        &format!("kafka-configs --alter --topic t --add-config retention.ms={name}"),
+        "UnknownServerException",
+    );
+    for line in [
+        format!("kafka-consumer-groups --describe --group {name}"),
+        format!("kafka-console-consumer --topic t --command-property client.id={name}"),
+    ] {
+        let command = json!({ "command": line + " --bootstrap-server broker-1:9092", "background": "long" });
+        passes("/steps", json!([command, { "wait": "5s" }, { "expect": { "topic": "t", "isr_size": 2 } }]));
+    }
+}
+
+#[test]
+fn a_command_ends_on_a_text_that_fits_into_no_request() {
+    for line in [
+        "kafka-configs --alter --topic t --add-config retention.ms=",
+        "kafka-console-consumer --topic ",
+        "kafka-console-consumer --topic t --command-property client.id=",
+    ] {
+        command_fails(&(line.to_owned() + &"1".repeat(32_768)), "too long to be serialized");
+    }
+}
+
+#[test]
+fn a_tool_makes_no_record_of_gigabytes() {
+    for tool in ["kafka-producer-perf-test --throughput 1", "kafka-e2e-latency --producer-acks 1"] {
+        command_fails(
+            &format!("{tool} --topic t --num-records 1 --record-size 2147483647"),
+            "Java heap space",
+        );
+    }
+}
+
+#[test]
+fn a_text_of_the_file_that_fits_into_no_request_is_refused() {
+    let long = "a".repeat(32_768);
+    for (pointer, value) in [
+        ("/cluster/config", json!({ "broker.rack": long })),
+        ("/cluster/brokers", json!({ "1": { "rack": long }, "2": {} })),
+        ("/clients/c/producer/config", json!({ "client.id": long })),
+        ("/clients/c", json!({ "consumer": { "topics": ["t"], "group": long } })),
+    ] {
+        is_refused(pointer, value, "found a text of 32768 bytes");
+    }
+}
+
+#[test]
+fn what_could_never_do_anything_is_refused() {
+    let admin = |line: &str| json!({ "admin": { "every": "1s", "command": line } });
+    is_refused(
+        "/clients/c",
+        admin("kafka-topics --bootstrap-server broker-1:9092 --lsit"),
+        "not a recognized option",
+    );
+    is_refused("/clients/c", admin("kafka-topics --bootstrap-server broker-3:9092 --list"), "No resolvable");
+    is_refused("/clients/c/producer/config", json!({ "interceptor.classes": "my.Own" }), "has no effect");
+    is_refused("/cluster/config", json!({ "group.consumer.assignors": "range,my.Own" }), "has no effect");
+}
+
+#[test]
+fn a_period_may_be_none_or_for_ever() {
+    for name in [
+        "connections.max.idle.ms",
+        "leader.imbalance.check.interval.seconds",
+        "offsets.retention.check.interval.ms",
+    ] {
+        passes("/cluster/config", json!({ name: i64::MAX.to_string() }));
+    }
+    passes("/cluster/config", json!({ "replica.high.watermark.checkpoint.interval.ms": 0 }));
+}
+
+#[test]
+fn what_is_no_date_is_not_taken_for_one() {
+    for date in ["9223372036854775807-01-01T00:00:00.000", "2026-01-01T00:00:00.000+0€"] {
+        let line = "kafka-consumer-groups --bootstrap-server broker-1:9092 --reset-offsets --group g --topic t --execute";
+        passes(
+            "/steps/1",
+            json!({ "command": format!("{line} --to-datetime {date}"), "lacks": ["NEW-OFFSET"] }),
+        );
+    }
+}
