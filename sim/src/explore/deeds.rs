@@ -146,11 +146,13 @@ impl Land {
 
     /// A process dies, ends or freezes, and comes back.
     fn process(&mut self, story: &mut Story, at: i64, verb: &str) -> i64 {
-        // Some clients are away for longer than sessions and transactions last.
-        let (all, longest) = match self.dice().below(4) {
-            0 | 1 => (self.nodes(), 20_000),
-            2 => (self.client_names(), 20_000),
-            _ => (self.client_names(), 80_000),
+        // Some members of groups are away for about as long as sessions and transactions last, or longer.
+        let members = self.clients.iter().filter(|client| client.group.is_some());
+        let members: Vec<String> = members.map(|client| client.name.clone()).collect();
+        let (all, shortest, longest) = match self.dice().below(4) {
+            0 | 1 => (self.nodes(), 50, 20_000),
+            2 => (self.client_names(), 50, 20_000),
+            _ => (members, 40_000 / self.pace, 120_000 / self.pace),
         };
         let free = |name: &&String| story.free.get(*name).is_none_or(|free| *free < at);
         let free: Vec<String> = all.iter().filter(free).cloned().collect();
@@ -158,7 +160,7 @@ impl Land {
             return at;
         }
         let name = self.dice().pick(&free).clone();
-        let back = at + self.dice().scale(50, longest);
+        let back = at + self.dice().scale(shortest, longest);
         let mut step = json!({ verb: name });
         // Whoever waits for the end of a stop waits while time passes.
         if verb == "stop" {
