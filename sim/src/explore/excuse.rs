@@ -3,7 +3,7 @@
 use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC};
 use wire::sorted::SortedSet;
 
-use super::patience::joins;
+use super::patience::{joins, of_client};
 use crate::checkers::Checker;
 use crate::checkers::judge::Finding;
 use crate::runner::evaluate::View;
@@ -53,6 +53,9 @@ pub enum Excuse {
     Damaged,
     /// The network itself loses or delays packets, so a session may end at any time.
     Unreliable,
+    /// A classic member closes its idle connection to the only broker, forgets its metadata and joins again, as Kafka's
+    /// consumer does (`scenarios/anomalies/A55.json`).
+    Rebootstraps,
     /// It does not commit what it reads.
     NeverCommits,
     /// Partitions were added while a static member was away: who comes back takes them for assigned, as Kafka's consumer
@@ -88,11 +91,7 @@ pub fn of(subject: &Subject, look: &Look<'_>) -> Option<Excuse> {
             of_committer(look.player.scenario.clients.iter().find(|client| client.name == *name)?, look)
         }
         Subject::Group(group) => of_group(group, look),
-        Subject::Calm(group) => {
-            let network = &look.player.scenario.cluster.network;
-            let unreliable = network.loss.is_some() || network.tail.is_some();
-            of_group(group, look).or(unreliable.then_some(Excuse::Unreliable))
-        }
+        Subject::Calm(group) => of_group(group, look).or_else(|| of_calm(group, look)),
         Subject::Lag(group) => of_group(group, look).or_else(|| of_lag(group, look)),
     }
 }
@@ -180,6 +179,23 @@ fn of_group(group: &str, look: &Look<'_>) -> Option<Excuse> {
     is_damaged(look, [GROUP_TOPIC]).then_some(Excuse::Damaged)
 }
 
+fn of_calm(group: &str, look: &Look<'_>) -> Option<Excuse> {
+    let scenario = &look.player.scenario;
+    if scenario.cluster.network.loss.is_some() || scenario.cluster.network.tail.is_some() {
+        return Some(Excuse::Unreliable);
+    }
+    let idles = |client: &Client| {
+        of_client(client, "connections.max.idle.ms") <= of_client(client, "metadata.max.age.ms")
+    };
+    let forgets = |client: &Client| joins(client, group) && is_classic(client) && idles(client);
+    (scenario.cluster.brokers().len() == 1 && scenario.clients.iter().any(forgets))
+        .then_some(Excuse::Rebootstraps)
+}
+
+fn is_classic(client: &Client) -> bool {
+    client.config.get("group.protocol").is_none_or(|protocol| protocol != "consumer")
+}
+
 fn of_lag(group: &str, look: &Look<'_>) -> Option<Excuse> {
     let members: Vec<&Client> = look.player.scenario.clients.iter().filter(|c| joins(c, group)).collect();
     let (mut read, mut touched) = (SortedSet::new(), vec![TRANSACTION_TOPIC]);
@@ -224,7 +240,6 @@ fn of_lag(group: &str, look: &Look<'_>) -> Option<Excuse> {
 
 /// Whether a member with a place of its own assigns the partitions: with the newer protocol the coordinator does.
 fn has_static_member(group: &str, look: &Look<'_>) -> bool {
-    let is_classic = |client: &Client| client.config.get("group.protocol").is_none_or(|p| p != "consumer");
     let is_static = |client: &Client| client.config.contains_key("group.instance.id") && is_classic(client);
     look.player.scenario.clients.iter().any(|client| joins(client, group) && is_static(client))
 }

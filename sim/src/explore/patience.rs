@@ -117,7 +117,8 @@ pub fn joins(client: &Client, group: &str) -> bool {
     }
 }
 
-fn of_client(client: &Client, name: &str) -> u64 {
+/// A number among the settings of a client.
+pub fn of_client(client: &Client, name: &str) -> u64 {
     let default = || SETTINGS.iter().find(|setting| setting.name == name)?.default;
     let given = client.config.get(name).map(String::as_str);
     given.or_else(default).and_then(|text| text.parse().ok()).unwrap_or(0)
