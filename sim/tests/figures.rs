@@ -214,3 +214,16 @@ fn a_copier_ends_on_a_record_that_it_can_never_send() {
         json!({ "shop": { "producer": { "topic": "orders" } }, "copier": { "transactional": copier } });
     fails(&sheet(json!({ "name": "orders" }), clients, json!([{ "wait": "6s" }])), "max.request.size");
 }
+
+#[test]
+fn a_partition_that_kafka_too_leaves_without_a_leader_is_excused_with_the_reason() {
+    let set = "kafka-configs --bootstrap-server broker-1:9092 --alter --topic orders --add-config min.insync.replicas=1";
+    let steps = json!([{ "wait": "1s" }, { "stop": "shop" }, { "stop": "broker-2" }, { "command": set }]);
+    let mut file = sheet(json!({ "name": "orders", "assignment": [[2]] }), shop("10/s"), steps);
+    file["finally"] = json!({ "restore": true });
+    let report = run(&file);
+    let page = reports::terminal::render(&report);
+    assert_eq!(report.verdict, Verdict::Pass, "{page}");
+    let page = page.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(page.contains("orders-0 does not recover by itself: min.insync.replicas was set"), "{page}");
+}

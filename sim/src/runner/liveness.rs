@@ -70,6 +70,7 @@ impl Player {
             return Ok(());
         }
         if self.is_damaged_only(stage.world()) {
+            self.tell_damage(stage.world());
             return Ok(());
         }
         let held = self.held_up(stage.world());
@@ -89,6 +90,20 @@ impl Player {
 }
 
 impl Player {
+    /// A run that passes though the cluster has not come to rest says why.
+    fn tell_damage(&mut self, world: &World) {
+        for at in self.damaged(&Look { player: self, world }) {
+            let why = match self.observer.stranded.contains(&at) {
+                true => {
+                    "min.insync.replicas was set while it had no leader, so only an unclean election gives it one"
+                }
+                false => "something was lost that the configuration does not protect",
+            };
+            let text = format!("{}-{} does not recover by itself: {why}", at.0, at.1);
+            self.observer.tell(world.now(), "cluster", text, reports::Tone::Bad);
+        }
+    }
+
     fn waits_for_clocks(&self, world: &World) -> bool {
         let (look, mut found) = (Look { player: self, world }, Vec::new());
         transactions(&look, 1, &mut found);
@@ -156,12 +171,13 @@ impl Player {
             })
     }
 
-    /// Partitions that lost what was not promised, and those with a transaction that nobody can end any more.
+    /// Partitions that lost what was not promised, those whose ELR somebody cleared while they had no leader, and those
+    /// with a transaction that nobody can end any more.
     pub fn damaged(&self, look: &Look<'_>) -> SortedSet<(String, i32)> {
         let judge = &self.observer.judge;
-        let gone = self.observer.partitions.iter().filter(|((topic, _), state)| {
+        let gone = self.observer.partitions.iter().filter(|(at, state)| {
             let nobody = state.leader < 0 && state.isr.is_empty() && state.elr.is_empty();
-            nobody && judge.promise.data_loss(Some(topic)).is_some()
+            nobody && (self.observer.stranded.contains(*at) || judge.promise.data_loss(Some(&at.0)).is_some())
         });
         let mut damaged: SortedSet<(String, i32)> = gone.map(|(at, _)| at.clone()).collect();
         let mut judged = judge.clone();

@@ -88,6 +88,9 @@ pub struct Observer {
     pub partitions: SortedMap<(String, i32), PartitionState>,
     /// How often one of them changed.
     pub partition_changes: u64,
+    /// Those that had no leader when setting `min.insync.replicas` cleared their ELR and their last known leader. Kafka
+    /// elects nobody there without an unclean election (`scenarios/anomalies/A56.json`).
+    pub stranded: SortedSet<(String, i32)>,
     /// The clients and their processes, by name.
     clients: Vec<ClientView>,
     /// What each process wrote.
@@ -157,6 +160,7 @@ impl Observer {
             roles: Vec::new(),
             producers: super::build::producer_names(scenario),
             partitions: SortedMap::new(),
+            stranded: SortedSet::new(),
             partition_changes: 0,
             clients: clients.collect(),
             consoles: SortedMap::new(),

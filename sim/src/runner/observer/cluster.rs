@@ -1,6 +1,6 @@
 //! What the metadata says: partitions that change, controllers that begin, coordinators that move.
 
-use broker_core::event::{Event, PartitionState, TopicPartition};
+use broker_core::event::{ChangeReason, Event, PartitionState, TopicPartition};
 use broker_core::metadata::MetadataImage;
 use reports::Tone;
 
@@ -18,10 +18,15 @@ impl Observer {
         event: &Event,
     ) {
         match event {
-            Event::PartitionChanged { partition, after, .. } => {
+            Event::PartitionChanged { partition, after, reason, .. } => {
                 let key = (partition.topic.to_string(), partition.partition);
                 self.judge.changed(at, partition, self.partitions.get(&key), after);
                 self.partition_changes += 1;
+                if after.leader >= 0 {
+                    self.stranded.remove(&key);
+                } else if *reason == ChangeReason::ConfigChange {
+                    self.stranded.insert(key.clone());
+                }
                 self.partitions.insert(key, PartitionState::clone(after));
             }
             // What an earlier controller committed with its last breath was told by nobody.
