@@ -31,7 +31,9 @@ pub fn of(scenario: &Scenario, finding: &Finding, steps: &[StepReport], found: f
     let kinds = KINDS.iter().filter(|kind| kind.against(excuse, finding.breach.checker));
     // What it is excused by comes first; what else was weak may be the cause as well.
     let others = KINDS.iter().filter(|kind| !kind.against(excuse, finding.breach.checker));
-    let others = others.filter(|kind| excuse.is_of_data() && kind.keeps_data());
+    // What cannot be read need not be lost: a setting that keeps data would help there by the luck of timing only.
+    let is_lost = excuse.is_of_data() && excuse != Excuse::Unreadable;
+    let others = others.filter(|kind| is_lost && kind.keeps_data());
     let topic = finding.breach.subject.topic();
     all.extend(kinds.chain(others).filter_map(|kind| kind.remedy(scenario, topic)));
     all.extend(without_steps(scenario, steps, found));
