@@ -224,6 +224,6 @@ fn a_partition_that_kafka_too_leaves_without_a_leader_is_excused_with_the_reason
     let report = run(&file);
     let page = reports::terminal::render(&report);
     assert_eq!(report.verdict, Verdict::Pass, "{page}");
-    let page = page.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(page.contains("orders-0 does not recover by itself: min.insync.replicas was set"), "{page}");
+    let why = "orders-0 does not recover by itself: min.insync.replicas was set";
+    assert!(report.timeline.iter().any(|line| line.text.starts_with(why)), "{page}");
 }

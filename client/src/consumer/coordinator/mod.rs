@@ -291,10 +291,6 @@ fn snapshot(
     with_racks: bool,
 ) -> Snapshot {
     let mut snapshot = Snapshot::new();
-    // Java's client forgets all topics when it begins again with its bootstrap servers.
-    if metadata.is_bootstrap() {
-        return snapshot;
-    }
     for name in topics {
         let Some(index) = metadata.topic_named(name) else { continue };
         let topic = metadata.topic(index);
