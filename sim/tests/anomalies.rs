@@ -14,7 +14,7 @@ use wire::sorted::{SortedMap, SortedSet};
 const ROWS: usize = 56;
 
 /// What a twin may have otherwise besides settings, mutants and controllers, as JSON pointers.
-const OTHERWISE: [(&str, &str); 10] = [
+const OTHERWISE: [(&str, &str); 11] = [
     ("A08", "/steps/0/command"),
     ("A16", "/steps/6"),
     ("A21", "/steps/0/command"),
@@ -25,6 +25,7 @@ const OTHERWISE: [(&str, &str); 10] = [
     ("A48", "/steps/1/files"),
     ("A51", "/steps/1/files"),
     ("A37", "/steps/3/disk/node"),
+    ("A56", "/steps/1"),
 ];
 
 fn folder() -> PathBuf {
