@@ -56,6 +56,8 @@ pub enum Excuse {
     /// A classic member closes its idle connection to the only broker, forgets its metadata and joins again, as Kafka's
     /// consumer does (`scenarios/anomalies/A55.json`).
     Rebootstraps,
+    /// Its last commits were lost, which was not promised otherwise. Who commits only what it reads does not repeat them.
+    CommitsLost,
     /// It does not commit what it reads.
     NeverCommits,
     /// Partitions were added while a static member was away: who comes back takes them for assigned, as Kafka's consumer
@@ -70,7 +72,10 @@ pub enum Excuse {
 impl Excuse {
     /// Whether it holds only for who has tried in vain: an error from before may be over.
     pub fn needs_a_try(self) -> bool {
-        matches!(self, Excuse::TooFewReplicas | Excuse::NoKeysAnyMore | Excuse::AddedUnseen)
+        matches!(
+            self,
+            Excuse::TooFewReplicas | Excuse::NoKeysAnyMore | Excuse::AddedUnseen | Excuse::CommitsLost
+        )
     }
 }
 
@@ -234,8 +239,18 @@ fn of_lag(group: &str, look: &Look<'_>) -> Option<Excuse> {
     if is_damaged(look, read.iter().copied().chain(touched)) {
         return Some(Excuse::Damaged);
     }
+    if are_commits_lost(look) {
+        return Some(Excuse::CommitsLost);
+    }
     let unseen = |topic: &&str| all_but_added_is_read(topic, &known.committed, look);
     (has_static_member(group, look) && read.iter().all(unseen)).then_some(Excuse::AddedUnseen)
+}
+
+fn are_commits_lost(look: &Look<'_>) -> bool {
+    let mut excused = look.player.observer.judge.findings.iter().filter(|finding| finding.excuse.is_some());
+    excused.any(|f| {
+        f.breach.checker == Checker::NoCommittedRecordLost && f.breach.subject.topic() == Some(GROUP_TOPIC)
+    })
 }
 
 /// Whether a member with a place of its own assigns the partitions: with the newer protocol the coordinator does.
