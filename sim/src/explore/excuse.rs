@@ -58,6 +58,8 @@ pub enum Excuse {
     Rebootstraps,
     /// Its last commits were lost, which was not promised otherwise. Who commits only what it reads does not repeat them.
     CommitsLost,
+    /// It became a classic group, and its coordinator moved before the rebalance (`scenarios/anomalies/A57.json`).
+    RebalanceForgotten,
     /// It does not commit what it reads.
     NeverCommits,
     /// Partitions were added while a static member was away: who comes back takes them for assigned, as Kafka's consumer
@@ -239,11 +241,20 @@ fn of_lag(group: &str, look: &Look<'_>) -> Option<Excuse> {
     if is_damaged(look, read.iter().copied().chain(touched)) {
         return Some(Excuse::Damaged);
     }
+    if known.state == "Stable" && was_to_rebalance_as_classic(group, look) {
+        return Some(Excuse::RebalanceForgotten);
+    }
     if are_commits_lost(look) {
         return Some(Excuse::CommitsLost);
     }
     let unseen = |topic: &&str| all_but_added_is_read(topic, &known.committed, look);
     (has_static_member(group, look) && read.iter().all(unseen)).then_some(Excuse::AddedUnseen)
+}
+
+/// Whether a group with members of the newer protocol was last heard of preparing a classic rebalance.
+fn was_to_rebalance_as_classic(group: &str, look: &Look<'_>) -> bool {
+    look.player.observer.rebalancing.contains(group)
+        && look.player.scenario.clients.iter().any(|client| joins(client, group) && !is_classic(client))
 }
 
 fn are_commits_lost(look: &Look<'_>) -> bool {

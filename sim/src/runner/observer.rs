@@ -91,6 +91,8 @@ pub struct Observer {
     /// Those that had no leader when setting `min.insync.replicas` cleared their ELR and their last known leader. Kafka
     /// elects nobody there without an unclean election (`scenarios/anomalies/A56.json`).
     pub stranded: SortedSet<(String, i32)>,
+    /// The groups of which a coordinator told last that they prepare a rebalance.
+    pub rebalancing: SortedSet<String>,
     /// The clients and their processes, by name.
     clients: Vec<ClientView>,
     /// What each process wrote.
@@ -161,6 +163,7 @@ impl Observer {
             producers: super::build::producer_names(scenario),
             partitions: SortedMap::new(),
             stranded: SortedSet::new(),
+            rebalancing: SortedSet::new(),
             partition_changes: 0,
             clients: clients.collect(),
             consoles: SortedMap::new(),

@@ -35,6 +35,12 @@ impl Observer {
                     self.refresh(world, node.image());
                 }
             }
+            Event::GroupStateChanged { group, to: "PreparingRebalance", .. } => {
+                self.rebalancing.insert(group.to_string());
+            }
+            Event::GroupStateChanged { group, .. } => {
+                self.rebalancing.remove(&**group);
+            }
             Event::CoordinatorLoaded { partition, .. } => self.coordinator_moved(at, name, partition),
             _ => {}
         }
