@@ -10,7 +10,9 @@
 //! observer, so that it does not hold the high watermark up. A leader that was removed leads until its removal is
 //! committed, without counting itself, and then resigns; Kafka forgets to if the request had timed out before.
 //!
-//! A voter whose listeners are others than the log says tells the leader, and an observer of the controller role with
+//! A voter sends UpdateRaftVoter if its listeners differ from those in the log. With kraft.version 0 the log has no
+//! voters, so it sends one to every new leader: Kafka's leader needs them all before it upgrades kraft.version.
+//! An observer of the controller role with
 //! `controller.quorum.auto.join.enable` asks to vote, first for the removal of a voter of its id on a disk that is gone.
 
 use alloc::format;
@@ -283,15 +285,25 @@ impl Raft {
             return Err(ErrorCode::INVALID_REQUEST);
         }
         self.expire_change(io.now.mono);
-        let voters = self.check_change("updating").map_err(|(error, _)| error)?;
-        if !(min..=max).contains(&self.quorum.voters.kraft_version()) {
+        let level = self.quorum.voters.kraft_version();
+        let voters = match level {
+            0 if self.quorum.high_watermark.is_none() => return Err(ErrorCode::REQUEST_TIMED_OUT),
+            0 => self.quorum.voters.last(),
+            _ => self.check_change("updating").map_err(|(error, _)| error)?,
+        };
+        if !(min..=max).contains(&level) {
             return Err(ErrorCode::INVALID_REQUEST);
         }
         if !voters.is_voter(node.key) {
             return Err(ErrorCode::VOTER_NOT_FOUND);
         }
-        let (key, voters) = (node.key, voters.with(node));
-        self.append_voters(io, &voters);
+        let key = node.key;
+        // With kraft.version 0 Kafka keeps the voter in memory, only for an upgrade of kraft.version. This quorum does
+        // not upgrade, so it has nothing to keep.
+        if level >= 1 {
+            let voters = voters.with(node);
+            self.append_voters(io, &voters);
+        }
         if let Role::Leader(leader) = &mut self.quorum.role
             && key.id != self.config.node_id
         {
@@ -363,7 +375,7 @@ impl Raft {
         }
         self.append_to_log(io, offset, &batch.into());
         self.tell_of_voters(io);
-        self.leader_log_grew(io);
+        self.flush_leader_log(io);
         offset
     }
 
@@ -425,11 +437,12 @@ impl Raft {
 impl Raft {
     /// Whether this replica wants something of the leader: to be known as it is, or to vote.
     pub(super) fn wants_change(&self) -> bool {
-        self.quorum.voters.kraft_version() >= 1
-            && match self.quorum.is_voter() {
-                true => self.is_known_otherwise(),
-                false => self.config.auto_join && self.config.can_become_voter,
-            }
+        match (self.quorum.voters.kraft_version(), self.quorum.is_voter()) {
+            (0, true) => matches!(self.quorum.role, Role::Follower { has_updated_leader: false, .. }),
+            (0, false) => false,
+            (_, true) => self.is_known_otherwise(),
+            (_, false) => self.config.auto_join && self.config.can_become_voter,
+        }
     }
 
     /// Whether this voter listens elsewhere, or supports more or less, than the log says.
@@ -507,6 +520,13 @@ impl Raft {
     pub(super) fn update_answered(&mut self, io: &mut Io<'_>, standing: Standing) -> bool {
         if let Some(useful) = self.learn_fetched(io, standing) {
             return useful;
+        }
+        // Older leaders answer UNSUPPORTED_VERSION with kraft.version 0.
+        if ![ErrorCode::NONE, ErrorCode::UNSUPPORTED_VERSION].contains(&standing.error) {
+            return false;
+        }
+        if let Role::Follower { has_updated_leader, .. } = &mut self.quorum.role {
+            *has_updated_leader = true;
         }
         self.leader_answered(io);
         true

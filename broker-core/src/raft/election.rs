@@ -302,6 +302,11 @@ impl Raft {
             self.become_resigned(io, "the leader is not in the committed voter set");
             return true;
         }
+        if leader.epoch_started && !self.waiting.is_empty() {
+            // Inputs that waited for the disk go first. They may be the fetches that keep the quorum, and on a slow
+            // disk the next append would otherwise block them again, for ever.
+            return false;
+        }
         if leader.check_quorum_deadline.is_some_and(|at| io.now.mono >= at) {
             self.become_resigned(io, "did not receive fetch request from the majority of the voters");
             return true;
@@ -313,8 +318,11 @@ impl Raft {
         let Role::Leader(leader) = &mut self.quorum.role else { return false };
         if leader.accumulator.drain_at().is_some_and(|at| io.now.mono >= at) {
             self.drain_accumulator(io);
+            self.flush_leader_log(io);
         }
-        self.begin_quorum_epoch(io);
+        if !self.is_leader_flushing() {
+            self.begin_quorum_epoch(io);
+        }
         false
     }
 
@@ -507,10 +515,11 @@ impl Raft {
         }
         self.append_to_log(io, base_offset, &batch.into());
         self.tell_of_voters(io);
-        self.leader_log_grew(io);
+        self.flush_leader_log(io);
         true
     }
 
+    /// Appends the accumulated batches to the log. [`Raft::flush_leader_log`] must follow.
     pub(super) fn drain_accumulator(&mut self, io: &mut Io<'_>) {
         let Role::Leader(leader) = &mut self.quorum.role else { panic!("only a leader appends") };
         for batch in leader.accumulator.drain(io.codecs) {
@@ -518,7 +527,6 @@ impl Raft {
             self.uncommitted.push_back(batch);
             self.append_to_log(io, base_offset, &bytes.into());
         }
-        self.leader_log_grew(io);
     }
 
     pub(super) fn append_to_log(&mut self, io: &mut Io<'_>, base_offset: i64, batch: &wire::Rope) {
@@ -536,8 +544,8 @@ impl Raft {
         }
     }
 
-    /// Counts the leader's own log end, then flushes: parked fetches need not wait for its disk.
-    pub(super) fn leader_log_grew(&mut self, io: &mut Io<'_>) {
+    /// Counts the leader's own log end, then flushes. Parked fetches are answered meanwhile; new inputs wait.
+    pub(super) fn flush_leader_log(&mut self, io: &mut Io<'_>) {
         let (end, high_watermark) = (self.log.end_offset(), self.quorum.high_watermark);
         let Role::Leader(leader) = &mut self.quorum.role else { panic!("only a leader appends") };
         if let Some(high_watermark) = leader.local_end_offset(end, high_watermark) {

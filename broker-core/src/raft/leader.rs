@@ -2,8 +2,8 @@
 //! fetches (`LeaderState`, KIP-595, KIP-853).
 //!
 //! The high watermark is the largest offset that a majority of the voters has, the leader included, and only beyond
-//! the start of the leader's own epoch. The leader counts its own log end before its flush; a voter's fetch offset
-//! counts because a voter flushes before it fetches again.
+//! the start of the leader's own epoch. A voter's fetch offset counts because a voter flushes before it fetches again.
+//! The leader's log end counts at once, but the leader handles no new Fetch before its own flush has finished.
 
 use crate::mutant::{Mutant, Mutants};
 use alloc::vec::Vec;

@@ -21,8 +21,11 @@
 //! An epoch, a leader or a vote is durable before anybody hears of it, and a leader's epoch before its first append:
 //! while the file `quorum-state` is being written, inputs wait in a queue and answers are held back, as Kafka's
 //! one thread blocks. A voter's append is flushed before its next Fetch tells of it, a snapshot before it is used.
-//! The leader counts its own log end before its flush, as Kafka does: with power lost on the right machines at the
-//! right moment committed records can be lost.
+//!
+//! The leader appends, counts its own log end, answers the parked fetches, and then flushes
+//! (`KafkaRaftClient.flushLeaderLog`). Inputs wait until that flush has finished, so no Fetch can complete a majority
+//! for records that the leader has not synced. Only a quorum of one needs no Fetch: it commits before its flush, and a
+//! power loss can take committed records from it.
 
 mod accumulator;
 mod change_rpc;
@@ -155,7 +158,7 @@ pub struct Raft {
     fired_leader: (Option<i32>, i32),
     /// The write of `quorum-state` under way.
     election_write: Option<Ticket>,
-    /// Inputs that came meanwhile.
+    /// Inputs that arrived during that write, or during the leader's flush.
     waiting: VecDeque<Input>,
     outbox: Vec<Effect>,
     signals: Vec<Signal>,
@@ -373,7 +376,7 @@ impl Raft {
     /// Gives leadership of `epoch` up (the controller cannot go on); nothing if it is gone already.
     pub fn resign(&mut self, ctx: &mut Ctx<'_>, epoch: i32) {
         assert!(epoch <= self.quorum.epoch(), "resigns from epoch {epoch}, which is to come");
-        if self.quorum.is_leader() && self.quorum.epoch() == epoch && !self.is_blocked() {
+        if self.quorum.is_leader() && self.quorum.epoch() == epoch && !self.is_persisting_election() {
             let mut io = Io::of(ctx);
             self.become_resigned(&mut io, "the controller asked for it");
             self.proceed(&mut io);
@@ -457,6 +460,14 @@ impl Raft {
         self.quorum.voters.last()
     }
 
+    /// How far each voter is, as DescribeQuorum reports it; empty unless this replica leads.
+    pub fn voter_progress(&self) -> &[ReplicaProgress] {
+        match &self.quorum.role {
+            Role::Leader(leader) => leader.voters(),
+            _ => &[],
+        }
+    }
+
     /// The id of the metadata log directory.
     pub fn directory_id(&self) -> wire::Uuid {
         self.config.directory_id
@@ -477,13 +488,21 @@ impl Raft {
         self.quorum.election_state().voted
     }
 
-    /// Whether an input would wait because the election state is not durable yet.
+    /// Whether an input would wait for the disk: for the election state, or for the leader's flush.
     pub fn is_blocked(&self) -> bool {
-        self.quorum.dirty || self.election_write.is_some()
+        self.is_persisting_election() || self.is_leader_flushing()
     }
 }
 
 impl Raft {
+    fn is_persisting_election(&self) -> bool {
+        self.quorum.dirty || self.election_write.is_some()
+    }
+
+    fn is_leader_flushing(&self) -> bool {
+        matches!(&self.quorum.role, Role::Leader(leader) if leader.epoch_started) && !self.log.is_flushed()
+    }
+
     /// Says who leads, if that is news. Of its own leadership a node hears when it has heard of the first batch of
     /// its epoch, and so of all that was committed before.
     fn fire_leader_change(&mut self) {

@@ -57,7 +57,7 @@ impl Raft {
     }
 
     pub(super) fn send_effects(&mut self, ctx: &mut Ctx<'_>) {
-        if self.is_blocked() || self.outbox.is_empty() {
+        if self.is_persisting_election() || self.outbox.is_empty() {
             return;
         }
         let effects = core::mem::take(&mut self.outbox);

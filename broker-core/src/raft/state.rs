@@ -119,6 +119,8 @@ pub(super) enum Role {
         fetching_snapshot: Option<FetchingSnapshot>,
         /// When it next asks for a change of the voters, if it wants one.
         ask_at: Instant,
+        /// Whether this leader has accepted an UpdateRaftVoter of this replica.
+        has_updated_leader: bool,
     },
     Resigned {
         /// Voters that have not acknowledged the resignation.
@@ -429,6 +431,7 @@ impl QuorumState {
             has_fetched: false,
             fetching_snapshot: None,
             ask_at: now + self.fetch_timeout,
+            has_updated_leader: false,
         }
     }
 

@@ -1,6 +1,6 @@
 //! The turn of the crank: one input at a time, then what follows from it.
 //!
-//! While the election state is being written, inputs wait here.
+//! While the election state is being written, or the leader flushes its log, inputs wait here.
 
 use alloc::format;
 use alloc::string::{String, ToString};

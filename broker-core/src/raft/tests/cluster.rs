@@ -301,7 +301,7 @@ impl Cluster {
         host.disk.crash();
     }
 
-    /// The power fails. Where that could lose what counts as committed (the leader counts before it flushes), and
+    /// The power fails. Where that could lose what counts as committed (a single voter commits before its flush), and
     /// `mercy` is asked for, the process dies alone.
     pub(super) fn power_off(&mut self, id: i32, unsynced: Unsynced, mercy: bool) {
         let host = self.hosts.get_mut(&id).unwrap();

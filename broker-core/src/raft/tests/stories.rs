@@ -238,22 +238,39 @@ fn a_voter_fetches_again_only_when_what_it_appended_is_flushed() {
 }
 
 #[test]
-fn the_leader_counts_what_it_has_not_flushed() {
-    // Kafka's quorum does so too. The follower has flushed, the leader has not, and that is a majority of three: if
-    // then the leader loses its power, and the follower is away, the other two elect a leader without the record.
+fn the_leader_commits_nothing_before_its_own_flush() {
     let (mut cluster, leader) = settled(12, 3, 0);
     let follower = another(&cluster, &[leader]);
-    let third = another(&cluster, &[leader, follower]);
-    cluster.kill(third);
+    cluster.run_for(ms(50));
+    cluster.chaos.slow_disk = Some(leader);
+    cluster.append(leader).unwrap();
+    cluster.run_until("the follower's flush", ms(500), |c| c.raft(follower).log().recovery_point() == 2);
+    assert_eq!(cluster.raft(leader).log().recovery_point(), 1, "the parked fetch did not wait for the flush");
+    cluster.run_for(secs(1));
+    assert_eq!(cluster.raft(leader).high_watermark(), Some(1), "the followers' next fetches wait");
+    cluster.chaos.slow_disk = None;
+    cluster.run_until("convergence", secs(20), |c| c.raft(leader).high_watermark() >= Some(2));
+}
+
+#[test]
+fn a_single_voter_commits_before_its_flush() {
+    let (mut cluster, leader) = settled(12, 1, 0);
     cluster.run_for(ms(50));
     cluster.chaos.slow_disk = Some(leader);
     cluster.append(leader).unwrap();
     cluster.run_until("the commit", ms(500), |c| c.raft(leader).high_watermark() == Some(2));
-    cluster.power_off(leader, Unsynced::Lost, false);
-    cluster.chaos.slow_disk = None;
-    cluster.start(leader);
-    assert_eq!(cluster.raft(leader).log_end_offset(), 1, "what was committed is gone here");
-    assert_eq!(cluster.raft(follower).log_end_offset(), 2, "and is left in one place");
+    assert_eq!(cluster.raft(leader).log().recovery_point(), 1);
+}
+
+#[test]
+fn appends_that_are_faster_than_the_disk_do_not_starve_fetches() {
+    let (mut cluster, leader) = settled(12, 3, 0);
+    let epoch = cluster.raft(leader).epoch();
+    cluster.chaos.sync_us = (200_000, 0);
+    cluster.append_every = Some((20, 0));
+    cluster.run_for(secs(6));
+    assert_eq!((cluster.leader(), cluster.raft(leader).epoch()), (Some(leader), epoch));
+    assert!(cluster.raft(leader).high_watermark() > Some(200));
 }
 
 #[test]

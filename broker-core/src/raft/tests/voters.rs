@@ -14,6 +14,7 @@ use wire::drive::{Endpoint, Nanos};
 use wire::error::ErrorCode;
 
 use super::super::change_rpc::{AddVoter, RemoveVoter, UpdateVoter};
+use super::super::state::Role;
 use super::super::*;
 use super::cluster::{Chaos, Cluster};
 use super::seeds::Named;
@@ -342,6 +343,30 @@ fn a_voter_that_moved_tells_the_leader() {
         assert_eq!(change(&mut cluster, leader, request), (error, None));
         cluster.run_for(secs(1));
     }
+}
+
+#[test]
+fn voters_of_a_static_quorum_update_every_new_leader() {
+    let mut cluster = Cluster::new(8, 3, 0);
+    cluster.start_all();
+    cluster.run_until("a leader", secs(10), Cluster::has_converged);
+    let updated = |cluster: &Cluster| {
+        let roles = cluster.running().map(|(_, process)| &process.raft.quorum.role);
+        roles.filter(|role| matches!(role, Role::Follower { has_updated_leader: true, .. })).count()
+    };
+    cluster.run_until("both updates", secs(5), |c| updated(c) == 2);
+    let leader = cluster.leader().unwrap();
+    let (epoch, end) = (cluster.raft(leader).epoch(), cluster.raft(leader).log_end_offset());
+    for (id, error) in [(1 + leader % 3, ErrorCode::NONE), (7, ErrorCode::VOTER_NOT_FOUND)] {
+        let mut node = cluster.raft(leader).local_node();
+        node.key.id = id;
+        let request = Request::UpdateVoter(UpdateVoter { cluster_id: None, epoch, node });
+        assert_eq!(change(&mut cluster, leader, request), (error, None));
+    }
+    assert_eq!(cluster.raft(leader).log_end_offset(), end, "kraft.version 0 has no VotersRecord");
+    cluster.kill(leader);
+    cluster.run_until("another leader", secs(10), |c| c.leader().is_some() && updated(c) == 0);
+    cluster.run_until("its update", secs(5), |c| updated(c) == 1);
 }
 
 #[test]

@@ -1,9 +1,9 @@
-//! `FlushedBeforeCounted`: what the quorum's leader commits is durable on as many of the other voters as it takes.
+//! `FlushedBeforeCounted`: what the quorum's leader commits is durable on a majority of the voters.
 //!
-//! KIP-595: the offset from which a voter fetches says what it has, and it flushes what it has appended before it fetches
-//! again. The leader alone counts what it has not flushed. Looked at when the leader commits, for the voters that run;
-//! whoever is down, or lost its power or its disk before, is taken for one that has flushed. While voters come and go
-//! (KIP-853) a majority of one voter fewer is enough.
+//! KIP-595: a voter flushes what it has appended before it fetches again, and the leader finishes its own flush before it
+//! handles the next Fetch. Only a leader that is the single voter commits before its flush. Evaluated when the leader
+//! commits, for the voters that run; a follower that is down, or lost its power or its disk before, counts as flushed.
+//! While voters come and go (KIP-853) a majority of one voter fewer is enough.
 
 use crate::checkers::{Checker, Seen};
 use wire::sorted::SortedMap;
@@ -55,17 +55,21 @@ impl Appended {
         changing: bool,
     ) -> Option<Seen> {
         let count = voters.len() - usize::from(changing && voters.len() > 1);
-        let leader_votes = voters.iter().any(|voter| voter.id == leader);
-        let needed = (count / 2 + 1) - usize::from(leader_votes);
-        let others = voters.iter().filter(|voter| voter.id != leader);
-        let (behind, with): (Vec<&Voter>, Vec<&Voter>) =
-            others.partition(|voter| self.lacks(voter, high_watermark));
+        if count == 1 && voters.iter().any(|voter| voter.id == leader) {
+            return None;
+        }
+        let needed = count / 2 + 1;
+        let (behind, with): (Vec<&Voter>, Vec<&Voter>) = voters.iter().partition(|voter| match voter.log {
+            // The leader appended the end of what it commits in its own epoch, whatever its disk lost before.
+            Some((_, durable)) if voter.id == leader => durable < high_watermark,
+            _ => self.lacks(voter, high_watermark),
+        });
         if with.len() >= needed {
             return None;
         }
         let ids: Vec<i32> = behind.iter().map(|voter| voter.id).collect();
         Some(Checker::FlushedBeforeCounted.saw_at(high_watermark - 1, format!(
-            "Node {leader} committed everything below offset {high_watermark}. Of the other voters, {ids:?} had not flushed it, so it was durable on only {} of the {needed} that are needed.",
+            "Node {leader} committed everything below offset {high_watermark}. Of the voters, {ids:?} had not flushed it, so it was durable on only {} of the {needed} that are needed.",
             with.len()
         )))
     }
@@ -107,17 +111,27 @@ mod tests {
     }
 
     #[test]
-    fn is_silent_where_a_majority_has_flushed() {
+    fn fires_where_the_majority_includes_an_unflushed_leader() {
         let voters = [voter(1, 10, 4), voter(2, 10, 4), voter(3, 10, 10)];
+        assert!(appended().committed(1, 10, &voters, false).is_some());
+        assert!(appended().committed(1, 10, &voters, true).is_some());
+        let mut lost = appended();
+        lost.disk_lost(1);
+        assert!(lost.committed(1, 10, &voters, false).is_some());
+    }
+
+    #[test]
+    fn is_silent_where_a_majority_has_flushed() {
+        let voters = [voter(1, 10, 10), voter(2, 10, 4), voter(3, 10, 10)];
         assert_eq!(appended().committed(1, 10, &voters, false), None);
         assert_eq!(appended().committed(1, 10, &[voter(1, 10, 0)], false), None);
     }
 
     #[test]
     fn is_silent_about_who_is_down_was_started_or_lost_its_disk() {
-        let down = [voter(1, 10, 4), voter(2, 10, 4), Voter { id: 3, log: None }];
+        let down = [voter(1, 10, 10), voter(2, 10, 4), Voter { id: 3, log: None }];
         assert_eq!(appended().committed(1, 10, &down, false), None);
-        let voters = [voter(1, 10, 4), voter(2, 10, 4), voter(3, 10, 4)];
+        let voters = [voter(1, 10, 10), voter(2, 10, 4), voter(3, 10, 4)];
         let mut again = appended();
         again.started(2);
         assert_eq!(again.committed(1, 10, &voters, false), None, "it recovers what it had flushed");

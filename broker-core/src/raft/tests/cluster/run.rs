@@ -167,8 +167,11 @@ impl Cluster {
         }
         let process = self.hosts.get_mut(&id).unwrap().process.as_mut().unwrap();
         let signals = process.raft.take_signals();
-        let effects =
-            if process.raft.is_blocked() { Vec::new() } else { core::mem::take(&mut process.raft.outbox) };
+        let effects = if process.raft.is_persisting_election() {
+            Vec::new()
+        } else {
+            core::mem::take(&mut process.raft.outbox)
+        };
         for signal in signals {
             self.signal(id, signal);
         }
@@ -335,7 +338,7 @@ impl Cluster {
             assert!(high_watermark >= process.high_watermark, "the high watermark of {id} goes back");
             process.high_watermark = high_watermark;
         }
-        if raft.is_leader() {
+        if raft.is_leader() && raft.quorum.is_only_voter() {
             host.counted_unflushed |= !raft.log.is_flushed();
         }
         if raft.log.is_flushed() {
