@@ -148,6 +148,7 @@ pub fn addresses(lab: &Lab, on: Option<&str>, list: &str) -> String {
 fn address(lab: &Lab, on: Option<&str>, text: &str) -> Option<String> {
     let text = text.split_once("://").map_or(text, |(_, rest)| rest);
     let (host, port) = match text.rsplit_once(':') {
+        Some(("", port)) => ("localhost", Some(port.parse::<u16>().ok()?)),
         Some((host, port)) => (host, Some(port.parse::<u16>().ok()?)),
         None => (text, None),
     };

@@ -62,6 +62,11 @@ fn servers_on_one_host() {
 }
 
 #[test]
+fn a_producer_warns_of_each_retry() {
+    types("retries");
+}
+
+#[test]
 fn brokers_by_name() {
     types("by-name");
 }

@@ -54,6 +54,24 @@ fn as_the_quota_says(seconds: f64) {
 }
 
 #[test]
+fn throttle_time_does_not_count_against_the_request_timeout() {
+    // Each message is worth five seconds of the quota, and five requests are in flight.
+    let clients = json!({ "shop": { "producer": {
+        "topic": "t", "rate": "20/s", "count": 10, "size": "50KiB", "start": "later",
+        "config": { "client.id": "shop", "enable.idempotence": false, "request.timeout.ms": 10000 },
+    } } });
+    let steps = json!([
+        quota_of("producer_byte_rate", "shop"),
+        { "wait": "8s" },
+        { "start": "shop" },
+        { "expect": { "client": "shop", "acked": 10 }, "within": "150s" },
+        { "expect": { "partition": "t-0", "log_end": 10 } },
+    ]);
+    let report = run(&clients, &steps);
+    assert!(!report.timeline.iter().any(|entry| entry.text.contains("request timeout")));
+}
+
+#[test]
 fn a_producer_takes_as_long_as_its_quota_says() {
     let producer = |start: &str| {
         json!({ "producer": {

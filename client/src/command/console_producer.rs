@@ -172,6 +172,7 @@ impl ConsoleProducer {
             .map_err(|cause| failed_construct("Failed to construct kafka producer", cause))?;
         let mut producer = Producer::new(config, "console-producer", endpoints, fork(rng));
         producer.keep_results();
+        producer.keep_warnings();
         Ok(ConsoleProducer {
             producer,
             topic: options.required("topic")?.to_string(),
@@ -269,6 +270,7 @@ impl ConsoleProducer {
 
     /// `ErrorLoggingCallback`, or with `--sync` the exception of `get`.
     fn tell_results(&mut self, now: Now, out: &mut Outputs) {
+        Terminal { now, out }.log_warnings(&mut self.producer);
         for result in self.producer.take_results() {
             for made in result.records.iter() {
                 let sizes = self.sent.remove(&made.number).expect("every record has one outcome");

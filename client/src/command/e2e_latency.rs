@@ -190,6 +190,7 @@ impl EndToEndLatency {
         let group = own_client_id("consumer-test-group", now.wall_ms);
         let mut producer = Producer::new(producer, "producer-1", servers(), fork(rng));
         producer.keep_results();
+        producer.keep_warnings();
         let topic = producer.topic(&plan.topic);
         let mut work = EndToEndLatency {
             gave_up: None,
@@ -340,6 +341,7 @@ impl EndToEndLatency {
             self.doing = Doing::Sending { sent };
             return Ok(taken);
         }
+        Terminal { now, out }.log_warnings(&mut self.producer);
         let Some(result) = self.producer.take_results().pop() else { return Ok(false) };
         result.result.map_err(|(error, _)| Exception::execution(error))?;
         self.doing = Doing::Polling { sent, until: now.mono + POLL_TIMEOUT };

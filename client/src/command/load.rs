@@ -274,6 +274,7 @@ impl Load {
         let config = ProducerConfig::parse(&settings).map_err(Exception::from)?;
         let mut producer = Producer::new(config, "producer-1", endpoints, fork(rng));
         producer.keep_results();
+        producer.keep_warnings();
         Ok(Load {
             topic: producer.topic(arguments.value("--topic").unwrap_or_default()),
             name: arguments.value("--topic").unwrap_or_default().to_string(),
@@ -358,6 +359,7 @@ impl Load {
     }
 
     fn tell_results(&mut self, now: Now, out: &mut Outputs) {
+        Terminal { now, out }.log_warnings(&mut self.producer);
         for result in self.producer.take_results() {
             self.tell_records(now, &result, out);
         }

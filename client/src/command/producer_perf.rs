@@ -136,6 +136,7 @@ impl ProducerPerf {
             endpoints.map_err(|cause| failed_construct("Failed to construct kafka producer", cause))?;
         let mut producer = Producer::new(config, CLIENT_ID, endpoints, fork(rng));
         producer.keep_results();
+        producer.keep_warnings();
         let doing = match plan.transaction_ms {
             None => Doing::Making,
             Some(_) => {
@@ -302,6 +303,7 @@ impl ProducerPerf {
     }
 
     fn measure(&mut self, now: Now, out: &mut Outputs) {
+        Terminal { now, out }.log_warnings(&mut self.producer);
         for result in self.producer.take_results() {
             for made in result.records.iter() {
                 let mut terminal = Terminal { now, out };

@@ -25,6 +25,7 @@ use crate::config::{AdminConfig, ClientKind, ConfigError, Settings, setting};
 use crate::error::ClientError;
 use crate::io::{Input, Output, Outputs};
 use crate::net::NO_BOOTSTRAP;
+use crate::producer::Producer;
 
 /// A Java exception.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -299,6 +300,16 @@ pub(super) trait Console {
         self.put(Output::Stderr(format!("[{time}] ERROR {text} ({logger})\n{trace}")));
     }
 
+    /// Prints what a producer's `Sender` has logged at WARN since the last call, as log4j does, on standard error.
+    fn log_warnings(&mut self, producer: &mut Producer) {
+        for text in producer.take_warnings() {
+            let time = java::log_time(self.wall_ms());
+            self.complain(format!(
+                "[{time}] WARN {text} (org.apache.kafka.clients.producer.internals.Sender)"
+            ));
+        }
+    }
+
     /// `CommandLineUtils.printUsageAndExit`: the reason, the options, exit 1.
     fn usage(&mut self, help: Help, reason: &str) -> Stop {
         self.complain(reason);
@@ -494,13 +505,14 @@ impl CommandSpec {
     }
 }
 
-/// `host:port`, perhaps behind a protocol, perhaps with a host in brackets.
+/// `host:port`, perhaps behind a protocol, perhaps with a host in brackets. Java resolves an empty host to the loopback
+/// address.
 pub(super) fn endpoint(url: &str) -> Option<Endpoint> {
     let address = url.split_once("://").map_or(url, |(_, address)| address);
     let (host, port) = address.rsplit_once(':')?;
     let host = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
     let port = port.parse::<u16>().ok()?;
-    (!host.is_empty()).then(|| Endpoint::new(host, port))
+    Some(Endpoint::new(if host.is_empty() { "localhost" } else { host }, port))
 }
 
 /// One of many results as its future's `get` gives it, or else the exception that it throws.

@@ -93,7 +93,7 @@ impl<C> NetworkClient<C> {
         }
         let InFlight { correlation, key, version, kind, .. } = node.answered().expect("just seen");
         if let Some(time) = throttle_time(&frame, key, version) {
-            node.throttle(now + time);
+            node.throttle(now, time);
             self.throttled = true;
         }
         match kind {

@@ -148,9 +148,17 @@ impl<C> Node<C> {
         self.state == State::Ready && self.in_flight.len() < max_in_flight && self.throttled_until.is_none()
     }
 
-    /// Nothing is sent to it until then; a longer time that it asked for before holds.
-    pub fn throttle(&mut self, until: Instant) {
-        self.throttled_until = self.throttled_until.max(Some(until));
+    /// Sends nothing to the broker for `time`, or until an earlier throttle ends if that is later.
+    ///
+    /// The broker does not read the connection meanwhile, so the time does not count against the requests in flight
+    /// (`InFlightRequests.incrementThrottleTime`).
+    pub fn throttle(&mut self, now: Instant, time: Nanos) {
+        self.throttled_until = self.throttled_until.max(Some(now + time));
+        for request in &mut self.in_flight {
+            request.deadline = request.deadline + time;
+        }
+        self.answer_by =
+            self.in_flight.iter().map(|request| request.deadline).fold(Instant::NEVER, Instant::min);
     }
 
     /// Whether it is still to be left alone; forgets that it was, once it is not.

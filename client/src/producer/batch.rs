@@ -99,6 +99,8 @@ pub(super) struct ProducerBatch {
     pub leader_epoch: i32,
     /// Some attempt may have left it in a log.
     pub maybe_appended: bool,
+    /// It is one of several parts of a batch that may be in a log. A leader recognises only that whole batch.
+    pub whole_maybe_appended: bool,
     /// What it takes from `buffer.memory`.
     pub memory: usize,
     pub stamp: Stamp,
@@ -128,6 +130,7 @@ impl ProducerBatch {
             retry_at: now,
             leader_epoch: -1,
             maybe_appended: false,
+            whole_maybe_appended: false,
             memory: limit,
             stamp: Stamp::NONE,
             ordinal: 0,
@@ -300,8 +303,12 @@ impl ProducerBatch {
                 parts.push_back(part);
             }
         }
-        // Its numbers are given: a part that took another record would have one too many.
-        parts.iter_mut().for_each(|part| part.sealed = true);
+        let whole_maybe_appended = self.whole_maybe_appended || self.maybe_appended && parts.len() > 1;
+        for part in &mut parts {
+            // Its numbers are given: a part that took another record would have one too many.
+            part.sealed = true;
+            part.whole_maybe_appended = whole_maybe_appended;
+        }
         if self.has_sequence() {
             let mut stamp = self.stamp;
             for part in &mut parts {

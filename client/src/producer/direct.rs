@@ -65,7 +65,7 @@ impl Producer {
             let answer = Answer::appended(appended.base_offset, appended.log_start_offset);
             self.batch_answered(now, slot, id, &answer, codecs, out);
         }
-        self.not_named(now, call, codecs, out);
+        self.not_named(now, call, done.correlation, codecs, out);
         None
     }
 }

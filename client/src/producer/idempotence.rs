@@ -11,7 +11,10 @@
 //! - The first batch to a partition under an epoch goes alone. A leader without a state of the producer takes any number:
 //!   if it refuses the first batch and takes the second, the first cannot follow.
 //! - From the oldest batch without an answer on, no more are sent than a leader remembers, whatever the leader.
-//! - So a number that is out of order tells, of the oldest batch, that neither it nor what follows is in the log.
+//! - So OUT_OF_ORDER_SEQUENCE_NUMBER for the oldest batch is taken to mean that neither it nor what follows is in the
+//!   log. That is wrong if the leader was restarted and remembers only the last batch; Java's producer then writes
+//!   duplicates, and so does this one (anomaly A52).
+//! - The parts of a split batch that may be in the log fail when they are out of order. They are never numbered anew.
 //! - A batch that was given up is never skipped at once, but when the batches behind it have told what the leader wants.
 
 use wire::ApiKey;
@@ -214,6 +217,14 @@ impl Producer {
         }
         let gap = match answer.error {
             ErrorCode::UNKNOWN_PRODUCER_ID => !batch.was_renumbered() && answer.log_start_offset >= 0,
+            // 1. A leader appends a batch, and the response is lost. 2. max.message.bytes is lowered. 3. The retry is
+            // refused for its size, which a leader checks before it looks for duplicates, and is split. 4. No part has
+            // the sequence range that the leader remembers. Under a new epoch it would append them all again.
+            ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER
+                if batch.whole_maybe_appended && self.accumulator.is_oldest(slot, batch) =>
+            {
+                return false;
+            }
             // What came before it is gone from the leader's log, or was given up and never got there.
             ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER => {
                 !batch.was_renumbered() && self.accumulator.is_oldest(slot, batch)

@@ -24,8 +24,10 @@ mod sequences;
 #[cfg(test)]
 mod tests;
 mod transaction;
+mod warnings;
 
 use alloc::format;
+use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -121,6 +123,7 @@ pub struct Producer {
     blocked_since: Option<Instant>,
     closing: bool,
     results: Option<Vec<SendResult>>,
+    warnings: Option<Vec<String>>,
 }
 
 impl Producer {
@@ -147,6 +150,7 @@ impl Producer {
             blocked_since: None,
             closing: false,
             results: None,
+            warnings: None,
         }
     }
 

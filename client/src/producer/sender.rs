@@ -31,7 +31,9 @@ const LAST_BEFORE_VERSION_2: i16 = 11;
 /// An answer for one batch.
 pub(super) struct Answer<'a> {
     pub error: ErrorCode,
-    message: Option<&'a str>,
+    pub message: Option<&'a str>,
+    /// The correlation id of the request; -1 if none was sent, or if there is no error to report.
+    pub correlation: i32,
     base_offset: i64,
     /// -1 if the leader did not tell.
     pub log_start_offset: i64,
@@ -39,12 +41,26 @@ pub(super) struct Answer<'a> {
 }
 
 impl Answer<'_> {
-    fn lost(error: ErrorCode, message: &str) -> Answer<'_> {
-        Answer { error, message: Some(message), base_offset: -1, log_start_offset: -1, leader: None }
+    fn lost(error: ErrorCode, message: &str, correlation: i32) -> Answer<'_> {
+        Answer {
+            error,
+            message: Some(message),
+            correlation,
+            base_offset: -1,
+            log_start_offset: -1,
+            leader: None,
+        }
     }
 
     pub(super) fn appended(base_offset: i64, log_start_offset: i64) -> Answer<'static> {
-        Answer { error: ErrorCode::NONE, message: None, base_offset, log_start_offset, leader: None }
+        Answer {
+            error: ErrorCode::NONE,
+            message: None,
+            correlation: -1,
+            base_offset,
+            log_start_offset,
+            leader: None,
+        }
     }
 }
 
@@ -98,7 +114,7 @@ impl Producer {
         let Some(version) = self.produce_version(node, &drained) else {
             let text = format!("The node {node} does not support PRODUCE");
             for part in drained {
-                let answer = Answer::lost(ErrorCode::UNSUPPORTED_VERSION, &text);
+                let answer = Answer::lost(ErrorCode::UNSUPPORTED_VERSION, &text, -1);
                 self.batch_answered(now, part.slot, part.id, &answer, codecs, out);
             }
             return;
@@ -202,7 +218,7 @@ impl Producer {
         };
         let lost = match &done.outcome {
             Outcome::Answered(frame) => match done.decode::<ProduceRequest<'_>>(frame) {
-                Ok(response) => return self.answered(now, call, &response, codecs, out),
+                Ok(response) => return self.answered(now, call, done.correlation, &response, codecs, out),
                 Err(error) => {
                     self.net.undecodable_answer(now, node, ApiKey::Produce, &error, out);
                     let text = format!("Disconnected from node {node}");
@@ -216,7 +232,7 @@ impl Producer {
             Outcome::Disconnected => (ErrorCode::NETWORK_EXCEPTION, format!("Disconnected from node {node}")),
         };
         for (slot, id) in call {
-            self.batch_answered(now, slot, id, &Answer::lost(lost.0, &lost.1), codecs, out);
+            self.batch_answered(now, slot, id, &Answer::lost(lost.0, &lost.1, done.correlation), codecs, out);
         }
     }
 
@@ -225,6 +241,7 @@ impl Producer {
         &mut self,
         now: Instant,
         mut call: ProduceCall,
+        correlation: i32,
         response: &ProduceResponse<'_>,
         codecs: &dyn Codecs,
         out: &mut Outputs,
@@ -248,10 +265,10 @@ impl Producer {
                 let slot = self.accumulator.find(index, partition.index);
                 let Some(at) = call.iter().position(|&(asked, _)| Some(asked) == slot) else { continue };
                 let (slot, id) = call.remove(at);
-                self.batch_answered(now, slot, id, &answer(partition), codecs, out);
+                self.batch_answered(now, slot, id, &answer(partition, correlation), codecs, out);
             }
         }
-        self.not_named(now, call, codecs, out);
+        self.not_named(now, call, correlation, codecs, out);
     }
 
     /// The broker answered, and did not speak of these.
@@ -259,13 +276,17 @@ impl Producer {
         &mut self,
         now: Instant,
         call: ProduceCall,
+        correlation: i32,
         codecs: &dyn Codecs,
         out: &mut Outputs,
     ) {
         for (slot, id) in call {
             // As unknown as if the answer were lost.
-            let answer =
-                Answer::lost(ErrorCode::NETWORK_EXCEPTION, "The response does not name the partition");
+            let answer = Answer::lost(
+                ErrorCode::NETWORK_EXCEPTION,
+                "The response does not name the partition",
+                correlation,
+            );
             self.batch_answered(now, slot, id, &answer, codecs, out);
         }
     }
@@ -290,6 +311,7 @@ impl Producer {
         }
         batch.maybe_appended |= may_be_appended(answer.error, self.config.acks);
         if answer.error == ErrorCode::MESSAGE_TOO_LARGE && batch.count() > 1 {
+            self.warn_of_split(slot, &batch, answer);
             if self.accumulator.split(slot, batch, &self.net.metadata, codecs).is_err() {
                 unreachable!("a producer reads the batches that it made");
             }
@@ -299,6 +321,10 @@ impl Producer {
         let retries = batch.attempts < self.config.retries
             && !self.accumulator.is_expired(now, &batch)
             && self.may_go_away(slot, &batch, answer);
+        if retries {
+            self.warn_of_retry(slot, &batch, answer);
+        }
+        self.warn_of_stale_metadata(slot, answer);
         if !retries {
             let error = failure(answer);
             self.note_failure(&batch, &error);
@@ -393,7 +419,7 @@ fn failure(answer: &Answer<'_>) -> ClientError {
     ClientError::from_code(answer.error, message)
 }
 
-fn answer<'a>(partition: &'a PartitionProduceResponse<'_>) -> Answer<'a> {
+fn answer<'a>(partition: &'a PartitionProduceResponse<'_>, correlation: i32) -> Answer<'a> {
     let leader = &partition.current_leader;
     // The first record error says more than the code: which record, and why.
     let record_error =
@@ -401,6 +427,7 @@ fn answer<'a>(partition: &'a PartitionProduceResponse<'_>) -> Answer<'a> {
     Answer {
         error: ErrorCode(partition.error_code),
         message: record_error.or(partition.error_message.as_deref()),
+        correlation,
         base_offset: partition.base_offset,
         log_start_offset: partition.log_start_offset,
         leader: (leader.leader_id >= 0 && leader.leader_epoch >= 0)

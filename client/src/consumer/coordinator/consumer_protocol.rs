@@ -6,9 +6,9 @@
 //! heartbeat, which comes at once. A member that the coordinator fences has lost everything and joins anew; one whose
 //! application stays away for `max.poll.interval.ms` leaves, and joins anew when it polls again.
 //!
-//! Partitions are given up only while the application is in `poll`: whatever it does between two polls, a commit that is
-//! tried again included, is over by then. With automatic commits nothing is taken over at another time either, so that
-//! what is committed has been processed.
+//! An assignment is applied only while the application is in `poll` (`PartitionsAssignedEvent`): whatever it does between
+//! two polls, a commit that is tried again included, is over by then. So a member that was fenced during `commitSync` and
+//! gets its partitions back reads their committed offsets after that commit.
 
 use alloc::borrow::Cow;
 use alloc::format;
@@ -460,22 +460,22 @@ impl Consumer {
     // --- taking assignments over
 
     /// Gives up and takes what the coordinator wants, as far as it can now.
-    fn reconcile(&mut self, now: Instant, can_commit: bool, out: &mut Outputs) {
+    fn reconcile(&mut self, now: Instant, in_poll: bool, out: &mut Outputs) {
         if self.modern().state != State::Reconciling {
             return;
         }
         match core::mem::replace(&mut self.modern().reconciling, Reconciling::No) {
-            Reconciling::Committing(resolved) => {
-                self.modern().reconciling = Reconciling::Committing(resolved);
+            Reconciling::Committed(resolved) if in_poll => self.take_assignment(now, resolved, out),
+            waiting @ (Reconciling::Committing(_) | Reconciling::Committed(_)) => {
+                self.modern().reconciling = waiting
             }
-            Reconciling::Committed(resolved) => self.take_assignment(now, resolved, out),
             // A rebalance listener runs in the application's poll, and nothing is taken over before it did.
-            Reconciling::No if !can_commit && self.has_listener() => {}
-            Reconciling::No => self.begin_reconciling(now, can_commit, out),
+            Reconciling::No if !in_poll && self.has_listener() => {}
+            Reconciling::No => self.begin_reconciling(now, in_poll, out),
         }
     }
 
-    fn begin_reconciling(&mut self, now: Instant, can_commit: bool, out: &mut Outputs) {
+    fn begin_reconciling(&mut self, now: Instant, in_poll: bool, out: &mut Outputs) {
         let resolved = self.resolve_target();
         let modern = self.modern();
         if modern.current.as_ref().is_some_and(|current| current.partitions == resolved.partitions) {
@@ -486,6 +486,9 @@ impl Consumer {
             }
             return;
         }
+        if !in_poll {
+            return;
+        }
         let assigned = self.named(&resolved);
         let keys: Vec<_> = self
             .partitions
@@ -493,9 +496,6 @@ impl Consumer {
             .filter(|(_, state)| assigned.binary_search(&state.partition).is_err())
             .map(|(&key, _)| key)
             .collect();
-        if !can_commit && (self.config.auto_commit || !keys.is_empty()) {
-            return;
-        }
         self.mark_pending_revocation(keys.into_iter());
         if !self.config.auto_commit {
             return self.take_assignment(now, resolved, out);

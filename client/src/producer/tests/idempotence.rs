@@ -282,6 +282,25 @@ fn the_same_when_batches_are_too_large_and_have_to_be_split() {
     survives_trouble(("batch.size", "1000"), ("linger.ms", "50"), 300);
 }
 
+#[test]
+fn a_batch_that_is_in_the_log_and_is_then_split_is_not_written_again() {
+    let mut fake = Fake::new(1, 1);
+    fake.rule = falls(&[Fall::Answer, Fall::DoAndBreak]);
+    let rate = Rate { messages: 200, per: Nanos::from_secs(1) };
+    let config = [("linger.ms", "50"), ("retry.backoff.ms", "500")];
+    let mut shop = process(ProducerSpec { rate, count: Some(200), ..spec(&config) });
+    fake.start(&mut shop);
+    fake.run(&mut shop, ms(300));
+    assert_eq!(fake.partitions[0].log.len(), 2, "the second batch is in the log, and waits for its retry");
+    let written = fake.partitions[0].end() as u64;
+    fake.partitions[0].largest = fake.partitions[0].log[1].len() - 1;
+    let unanswered: Vec<_> = (fake.acked().len() as u64..written).map(|n| (n, Fate::Indefinite)).collect();
+    fake.run(&mut shop, ms(20_000));
+    assert_eq!(numbers(&fake.partitions[0].values()), (0..200).collect::<Vec<_>>());
+    let failed: Vec<_> = fake.failed().into_iter().map(|(n, fate, ..)| (n, fate)).collect();
+    assert_eq!(failed, unanswered);
+}
+
 fn survives_trouble(size: (&str, &str), linger: (&str, &str), largest: usize) {
     const COUNT: usize = 600;
     for seed in 0..60 {

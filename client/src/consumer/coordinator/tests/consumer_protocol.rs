@@ -180,6 +180,23 @@ fn nothing_is_given_up_while_a_synchronous_commit_is_tried_again() {
     assert_eq!(told(&fake, &plan)[3..], ["-0", "+ =1"]);
 }
 
+/// It would start at the offset from before that commit, and poll the same records again.
+#[test]
+fn nothing_is_taken_over_while_a_synchronous_commit_is_tried_again() {
+    let (mut fake, script, plan) = modern_cluster(1);
+    fake.produce(0, &["shop-0"]);
+    script.borrow_mut().refuse(ApiKey::OffsetCommit, &[ErrorCode::COORDINATOR_LOAD_IN_PROGRESS; 8]);
+    let mut billing = process(modern(Commit::After, &[("retry.backoff.max.ms", "2000")]));
+    fake.start(&mut billing);
+    fake.run(&mut billing, ms(2_000));
+    plan.borrow_mut().errors.push_back(ErrorCode::UNKNOWN_MEMBER_ID);
+    fake.run(&mut billing, ms(6_000));
+    assert_eq!(told(&fake, &plan)[2..], ["lost 0", "me joined 2"]);
+    fake.run(&mut billing, ms(20_000));
+    assert_eq!(script.borrow().committed[&0], 1);
+    assert_eq!(told(&fake, &plan)[4..], ["+0 =0"]);
+}
+
 #[test]
 fn whom_the_coordinator_fences_joins_anew() {
     for error in [ErrorCode::FENCED_MEMBER_EPOCH, ErrorCode::UNKNOWN_MEMBER_ID] {
