@@ -144,3 +144,73 @@ fn records_of_a_topic_without_a_policy_can_be_deleted() {
     ]);
     play(&cluster, &topics, &clients, &steps);
 }
+
+#[test]
+fn the_lag_of_the_quorum_includes_a_dead_voter_and_one_with_a_new_disk() {
+    let servers = "controller-101:9093,controller-102:9093,controller-103:9093";
+    let cluster = json!({ "brokers": 1, "controllers": 3, "config": { "controller.quorum.bootstrap.servers": servers } });
+    let behind = json!({ "quorum": true, "lag": { "at_least": 10 } });
+    let steps = json!([
+        { "expect": { "quorum": true, "lag": 0 }, "within": "5s" },
+        { "kill": "controller-101" },
+        { "expect": behind, "within": "15s" },
+        { "wipe": "controller-101" },
+        { "start": "controller-101" },
+        { "expect": behind, "for": "5s" },
+    ]);
+    play(&cluster, &json!([]), &json!({}), &steps);
+}
+
+#[test]
+fn the_topics_of_coordinators_are_created_while_a_broker_is_down() {
+    let topics =
+        json!([{ "name": "in", "assignment": [[1, 2, 3]] }, { "name": "out", "assignment": [[1, 2, 3]] }]);
+    let clients = json!({
+        "shop": { "producer": { "topic": "in", "count": 5 } },
+        "copier": { "transactional": {
+            "from": "in", "to": "out", "group": "g", "start": "later", "config": { "auto.offset.reset": "earliest" },
+        } },
+    });
+    let steps = json!([
+        { "stop": "broker-3" },
+        { "expect": { "topic": "in", "isr": [1, 2] }, "within": "15s" },
+        { "start": "copier" },
+        { "expect": { "group": "g", "processed": 5 }, "within": "30s" },
+        { "expect": { "partition": "out-0", "log_end": { "at_least": 6 } }, "within": "10s" },
+    ]);
+    play(&json!({ "brokers": 3, "controllers": 1 }), &topics, &clients, &steps);
+}
+
+#[test]
+fn an_automatic_topic_has_the_controllers_defaults_unless_the_broker_has_its_own() {
+    let cluster = json!({
+        "config": { "auto.create.topics.enable": true },
+        "controllers": { "101": { "config": { "num.partitions": 4, "default.replication.factor": 2 } } },
+        "brokers": { "1": {} },
+    });
+    let mut silent = cluster.clone();
+    silent["brokers"]["2"] = json!({});
+    let mut own = cluster;
+    own["brokers"]["1"] = json!({ "config": { "num.partitions": 2, "default.replication.factor": 1 } });
+    let cases = [
+        (silent, "PartitionCount: 4\tReplicationFactor: 2"),
+        (own, "PartitionCount: 2\tReplicationFactor: 1"),
+    ];
+    for (cluster, described) in cases {
+        let steps = json!([
+            command(
+                "kafka-verifiable-producer --bootstrap-server broker-1:9092 --topic t --max-messages 1",
+                &[]
+            ),
+            command("kafka-topics --bootstrap-server broker-1:9092 --describe --topic t", &[described]),
+        ]);
+        play(&cluster, &json!([]), &json!({}), &steps);
+    }
+}
+
+#[test]
+fn a_bootstrap_server_without_a_host_is_the_local_machine() {
+    let line = "docker exec broker-1 kafka-topics --bootstrap-server :9092 --create --topic t";
+    let steps = json!([command(line, &["Created topic t."])]);
+    play(&json!({ "brokers": 1, "controllers": 1 }), &json!([]), &json!({}), &steps);
+}

@@ -18,6 +18,7 @@ use wire::sorted::{SortedMap, SortedSet};
 use wire::{ApiKey, Message, Reader, Rope};
 
 use super::error_response::fail;
+use crate::config::NodeConfig;
 use crate::controller::ApiError;
 use crate::ctx::Ctx;
 use crate::lifecycle::{Attempt, Next};
@@ -106,50 +107,17 @@ impl Forwarder {
         if new.is_empty() {
             return;
         }
-        let topic = |name: &String| CreatableTopic {
-            name: Cow::Owned(name.clone()),
-            num_partitions: ctx.config.controller.num_partitions,
-            replication_factor: ctx.config.controller.default_replication_factor,
-            ..CreatableTopic::default()
-        };
-        let topics = new.iter().map(topic).collect();
-        self.create(ctx, new.clone(), topics);
+        let topics = new.iter().map(|name| creatable_topic(ctx.config, name)).collect();
+        self.create(ctx, new, topics);
     }
 
-    /// Asks the controller to make a coordinator's topic, unless it is there or being made, or there are too few
-    /// brokers for its replicas.
+    /// Asks the controller to make a coordinator's topic, unless it is there or being made. The controller decides
+    /// whether there are enough brokers: it also places replicas on fenced ones.
     pub fn create_internal_topic(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, topic: InternalTopic) {
-        let (name, prefix) = topic.names();
-        let number = |key: &str| ctx.config.static_number(&alloc::format!("{prefix}.{key}"));
-        let replication_factor = number("replication.factor");
-        let alive = image.brokers.values().filter(|b| !b.fenced && !b.in_controlled_shutdown).count();
-        if image.topics.topic_named(name).is_some() || replication_factor > alive as i64 {
-            return;
+        let (name, _) = topic.names();
+        if image.topics.topic_named(name).is_none() {
+            self.create_topics(ctx, &[Cow::Borrowed(name)]);
         }
-        if !self.creating.insert(name.to_string()) {
-            return;
-        }
-        let config = |name: &'static str, value: String| CreatableTopicConfig {
-            name: Cow::Borrowed(name),
-            value: Some(Cow::Owned(value)),
-        };
-        let mut configs = alloc::vec![
-            config("cleanup.policy", "compact".into()),
-            config("compression.type", topic.compression().into()),
-            config("segment.bytes", number("segment.bytes").to_string()),
-        ];
-        if topic == InternalTopic::Transactions {
-            configs.push(config("min.insync.replicas", number("min.isr").to_string()));
-            configs.push(config("unclean.leader.election.enable", "false".into()));
-        }
-        let created = CreatableTopic {
-            name: Cow::Borrowed(name),
-            num_partitions: number("num.partitions") as i32,
-            replication_factor: replication_factor as i16,
-            configs,
-            ..CreatableTopic::default()
-        };
-        self.create(ctx, alloc::vec![name.to_string()], alloc::vec![created]);
     }
 
     fn create(&mut self, ctx: &mut Ctx<'_>, names: Vec<String>, topics: Vec<CreatableTopic<'_>>) {
@@ -262,6 +230,47 @@ impl Forwarder {
         for id in ids {
             self.pursue(ctx, id);
         }
+    }
+}
+
+/// The request for a topic that is created automatically (`DefaultAutoTopicCreationManager.creatableTopic`).
+fn creatable_topic(config: &NodeConfig, name: &str) -> CreatableTopic<'static> {
+    let mut internal = [InternalTopic::Offsets, InternalTopic::Transactions].into_iter();
+    if let Some(topic) = internal.find(|topic| topic.names().0 == name) {
+        return creatable_internal_topic(config, topic);
+    }
+    // -1 leaves the choice to the controller, whose configuration may differ from this broker's.
+    let given = |key: &str| if config.given.contains_key(key) { config.static_number(key) } else { -1 };
+    CreatableTopic {
+        name: Cow::Owned(name.to_string()),
+        num_partitions: given("num.partitions") as i32,
+        replication_factor: given("default.replication.factor") as i16,
+        ..CreatableTopic::default()
+    }
+}
+
+fn creatable_internal_topic(config: &NodeConfig, topic: InternalTopic) -> CreatableTopic<'static> {
+    let (name, prefix) = topic.names();
+    let number = |key: &str| config.static_number(&alloc::format!("{prefix}.{key}"));
+    let setting = |name: &'static str, value: String| CreatableTopicConfig {
+        name: Cow::Borrowed(name),
+        value: Some(Cow::Owned(value)),
+    };
+    let mut configs = alloc::vec![
+        setting("cleanup.policy", "compact".into()),
+        setting("compression.type", topic.compression().into()),
+        setting("segment.bytes", number("segment.bytes").to_string()),
+    ];
+    if topic == InternalTopic::Transactions {
+        configs.push(setting("min.insync.replicas", number("min.isr").to_string()));
+        configs.push(setting("unclean.leader.election.enable", "false".into()));
+    }
+    CreatableTopic {
+        name: Cow::Borrowed(name),
+        num_partitions: number("num.partitions") as i32,
+        replication_factor: number("replication.factor") as i16,
+        configs,
+        ..CreatableTopic::default()
     }
 }
 

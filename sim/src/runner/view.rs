@@ -2,6 +2,7 @@
 
 use broker_core::coordinator::group::GroupView;
 use broker_core::event::{PartitionState, TopicPartition};
+use broker_core::raft::ReplicaKey;
 use broker_core::replica::ReplicaView;
 use wire::sorted::{SortedMap, SortedSet};
 
@@ -183,8 +184,15 @@ impl View for Look<'_> {
         };
         if let Some((id, raft)) = leader {
             view.leader = Some(*id);
-            let voters = rafts.iter().filter(|(id, _)| view.voters.contains(id));
-            let slowest = voters.map(|(_, r)| r.log_end_offset()).min().unwrap_or(0);
+            // A voter that is down, has another disk or does not follow this leader is as far as its last fetch showed.
+            let ends = raft.voter_progress().iter().map(|voter| {
+                let following = rafts.iter().find(|(node, its)| {
+                    voter.key.matches(ReplicaKey::new(*node, its.directory_id()))
+                        && its.leader_and_epoch() == raft.leader_and_epoch()
+                });
+                following.map_or(voter.end_offset.unwrap_or(0), |(_, its)| its.log_end_offset())
+            });
+            let slowest = ends.fold(raft.log_end_offset(), i64::min);
             view.lag = Some(raft.log_end_offset() - slowest);
         }
         view
