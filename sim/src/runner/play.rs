@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use reports::{StepReport, Tone};
-use wire::sorted::SortedMap;
+use wire::sorted::{SortedMap, SortedSet};
 
 use super::chaos::Scheduled;
 use super::expectation::{Clock, next_look};
@@ -82,6 +82,8 @@ pub struct Player {
     pub silent: Vec<String>,
     /// How far a wall clock was wrong at most, in nanoseconds.
     pub(super) leapt: u64,
+    /// The nodes that have lost their power or their disk in this run.
+    pub(super) damaged: SortedSet<i32>,
 }
 
 impl Player {
@@ -108,6 +110,7 @@ impl Player {
             seed,
             silent: Vec::new(),
             leapt: 0,
+            damaged: SortedSet::new(),
         }
     }
 

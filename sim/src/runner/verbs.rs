@@ -129,12 +129,13 @@ impl Player {
     /// What a `covered` step takes from these nodes excuses nothing if enough others have it now. Chaos has judged that of
     /// its own steps.
     pub(super) fn cover(&mut self, stage: &Stage, step: &Step, names: &[String]) {
+        let nodes = self.scenario.cluster.nodes.iter();
+        let ids = nodes.filter(|n| names.contains(&n.name)).map(|n| n.id).collect();
         if step.covered && !self.in_chaos {
-            let nodes = self.scenario.cluster.nodes.iter();
-            let ids = nodes.filter(|n| names.contains(&n.name)).map(|n| n.id).collect();
             let covered = super::chaos::keep::covers(self, stage.world(), &ids);
             self.observer.judge.promise.covered(covered);
         }
+        self.damaged.extend(ids);
     }
 
     /// Who a step is about, told and kept.

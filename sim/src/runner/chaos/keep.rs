@@ -11,8 +11,7 @@
 //! - A leader whose followers it does not hear takes them out of the ISR after `replica.lag.time.max.ms`. A cut or slow
 //!   link counts against every leader that there may be, present or future, if it would last so long.
 //! - A quorum is kept if a majority of the voters runs, is connected pair by pair, and has what is committed. A voter
-//!   that lost its power may have lost what it counted before its flush (as Kafka's leader does), and is good again when
-//!   it has caught up.
+//!   that lost its power may have lost what it had not flushed, and is good again when it has caught up.
 //!
 //! What was broken before chaos came is not its doing: a fault is refused only if it makes something worse. A disk is
 //! never taken from who may be the last to have something: where an ISR is too small already, those who left it last.
@@ -56,7 +55,8 @@ pub struct Replicas {
     pub leader: i32,
     /// In sync, unharmed so far, and there to stay.
     pub members: SortedSet<i32>,
-    /// What is committed may be on their disks alone: the ISR and the ELR, or all replicas where both are empty.
+    /// What is committed may be on their disks alone: the ISR and the ELR, or all replicas if none of those is known
+    /// to have its data.
     pub holders: SortedSet<i32>,
     /// How long each follower has been behind, as the leader sees it, in nanoseconds.
     pub behind: SortedMap<i32, u64>,
@@ -290,8 +290,10 @@ pub fn look(player: &Player, world: &World, apart: &SortedMap<Pair, u64>) -> Sce
             members.retain(|m| isr.contains(m) && known.ends.get(m).is_none_or(|end| *end >= high));
         }
         let mut holders: SortedSet<i32> = state.isr.iter().chain(&state.elr).copied().collect();
-        if holders.is_empty() {
-            // Nobody is eligible any more, and one of them has it.
+        // The controller learns that a broker has lost data only when the broker registers again.
+        let is_doubtful = |id: &i32| player.damaged.contains(id) && scene.brokers.get(id) != Some(&true);
+        if holders.iter().all(is_doubtful) {
+            // No eligible replica is known to have what is committed, so any replica may have the last copy.
             holders.extend(state.replicas.iter().copied());
         }
         scene.partitions.push(Replicas {
