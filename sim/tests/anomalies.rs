@@ -11,7 +11,7 @@ use sim::scenario;
 use wire::sorted::{SortedMap, SortedSet};
 
 /// How many rows the catalogue has.
-const ROWS: usize = 57;
+const ROWS: usize = 58;
 
 /// What a twin may have otherwise besides settings, mutants and controllers, as JSON pointers.
 const OTHERWISE: [(&str, &str); 11] = [
