@@ -9,6 +9,7 @@
 
 use alloc::format;
 use alloc::vec::Vec;
+use core::cell::Cell;
 use wire::ErrorCode;
 use wire::Uuid;
 use wire::messages::list_partition_reassignments_response::{
@@ -87,7 +88,7 @@ impl State {
                         format!("The replication factor is changed from {present} to {}", target.len());
                     return Err(ApiError::new(ErrorCode::INVALID_REPLICATION_FACTOR, text));
                 }
-                self.begin_reassignment(config, topic, number, partition, target)
+                self.begin_reassignment(config, topic, number, partition, target)?
             }
         };
         records.extend(record);
@@ -101,7 +102,7 @@ impl State {
         number: i32,
         partition: &PartitionRegistration,
         target: &[i32],
-    ) -> Option<MetadataRecord> {
+    ) -> Result<Option<MetadataRecord>, ApiError> {
         let difference = |a: &[i32], b: &[i32]| -> Replicas {
             let mut difference: Replicas = a.iter().copied().filter(|r| !b.contains(r)).collect();
             difference.sort_unstable();
@@ -109,7 +110,15 @@ impl State {
         };
         let removing = difference(&partition.replicas, target);
         let id = TopicIdPartition { topic_id: topic.id, partition: number };
-        let may_lead = |r: i32| self.may_lead(partition, r);
+        // A removed replica can stay in the ELR. If the election considers an active broker that is not a replica yet,
+        // Kafka's `LeaderAcceptor.test` throws "Replica N is not assigned to this partition", and nothing changes.
+        let considered_non_replica = Cell::new(false);
+        let may_lead = |r: i32| {
+            if self.image.is_active(r) && !partition.replicas.contains(&r) {
+                considered_non_replica.set(true);
+            }
+            self.may_lead(partition, r)
+        };
         let default_directory = |r: i32| self.default_directory(r);
         let mut change = self.change_of(config, &topic.name, partition, id, &may_lead, &default_directory);
         change.replicas = target.iter().chain(&removing).copied().collect();
@@ -120,7 +129,11 @@ impl State {
         if !adding.is_empty() {
             change.adding = adding;
         }
-        change.build().map(MetadataRecord::from)
+        let record = change.build().map(MetadataRecord::from);
+        if considered_non_replica.get() {
+            return Err(ApiError::bare(ErrorCode::UNKNOWN_SERVER_ERROR));
+        }
+        Ok(record)
     }
 
     /// Goes back to the replicas of before. If only replicas that would be given up are in sync, that loses records.

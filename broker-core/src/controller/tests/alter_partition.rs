@@ -209,6 +209,21 @@ fn a_reassignment_is_taken_back() {
     assert_eq!(cluster.reassign("t", 0, Some(&[1, 2, 3])), Ok(()), "more replicas");
 }
 
+#[test]
+fn a_removed_replica_that_is_still_eligible_cannot_return_to_a_partition_without_a_leader() {
+    let mut cluster = Cluster::with_brokers(3, &[]);
+    cluster.topic("t", &[&[1, 2, 3], &[1, 2, 3]], "min.insync.replicas=2");
+    cluster.reassign("t", 1, Some(&[1])).unwrap();
+    cluster.kill(1);
+    let before = cluster.partition("t", 1).clone();
+    assert_eq!((before.leader, &before.elr[..]), (-1, &[1, 2, 3][..]));
+    assert_eq!(cluster.reassign("t", 1, Some(&[1, 2, 3])), Err(ErrorCode::UNKNOWN_SERVER_ERROR));
+    assert_eq!(*cluster.partition("t", 1), before);
+    // Kafka looks for the directory only of a broker that is active.
+    cluster.kill(2);
+    assert_eq!(cluster.reassign("t", 1, Some(&[1, 2])), Ok(()));
+}
+
 /// The records of Kafka 4.3.1 in the failover session, for a partition of two replicas and min.insync.replicas 1.
 #[test]
 fn kafkas_own_records_give_kafkas_own_states() {
