@@ -70,7 +70,8 @@ impl ReplicaManager {
         if self.sets.get(at).is_empty() {
             return INVALID_SESSION_ID;
         }
-        let (cached, evicted) = self.sets.try_cache(at, ctx.now.mono, ctx.rng);
+        let shard = self.sets.next_shard();
+        let (cached, evicted) = self.sets.try_cache(at, shard, ctx.now.mono, ctx.rng);
         if let Some(evicted) = evicted {
             self.end_set(ctx, image, evicted);
         }

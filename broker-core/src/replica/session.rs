@@ -9,9 +9,9 @@
 //! peer already knows; for a follower also only if it is in the ISR, since each fetch of one that is not may be the one
 //! that brings it back.
 //!
-//! The cache of sessions follows Kafka's `FetchSessionCache`: 1,000 slots, a new session takes the place of one that
-//! was idle for two minutes, or, of those that are old enough, of a less valuable one (consumers before followers, few
-//! partitions before many).
+//! The cache of sessions follows Kafka's `FetchSessionCache`: 1,000 slots in 8 shards, which get new sessions in turn. In
+//! a full shard, a new session takes the place of one that was idle for two minutes, or, of those that are old enough, of
+//! a less valuable one (consumers before followers, few partitions before many).
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -31,6 +31,10 @@ pub(super) struct SetIx(pub u32);
 
 /// A session may be evicted after it was idle, or has existed, for so long.
 const MIN_EVICTION: Nanos = Nanos::from_secs(120);
+/// Each shard has this fraction of the slots, rounded down (`KafkaBroker.NumFetchSessionCacheShards`).
+pub(super) const SHARDS: usize = 8;
+/// Session ids of one shard.
+const IDS_PER_SHARD: i32 = i32::MAX / SHARDS as i32;
 /// Among so few partitions, going through them is faster than hashing.
 const FEW_ENTRIES: usize = 8;
 /// No session.
@@ -46,6 +50,11 @@ pub(super) fn next_epoch(epoch: i32) -> i32 {
         i32::MAX => 1,
         epoch => epoch + 1,
     }
+}
+
+/// The shard of a cached session.
+fn shard_of(session_id: i32) -> usize {
+    (session_id / IDS_PER_SHARD) as usize
 }
 
 /// How a request names a topic: by id from version 13 on.
@@ -384,12 +393,22 @@ pub(super) struct FetchSets {
     sets: Vec<Option<FetchSet>>,
     free: Vec<u32>,
     by_session: LookupMap<i32, SetIx>,
-    max_sessions: usize,
+    slots_per_shard: usize,
+    /// The number of sessions in each shard.
+    shard_sizes: [usize; SHARDS],
+    next_shard: usize,
 }
 
 impl FetchSets {
     pub(super) fn new(max_sessions: usize) -> FetchSets {
-        FetchSets { sets: Vec::new(), free: Vec::new(), by_session: LookupMap::default(), max_sessions }
+        FetchSets {
+            sets: Vec::new(),
+            free: Vec::new(),
+            by_session: LookupMap::default(),
+            slots_per_shard: max_sessions / SHARDS,
+            shard_sizes: [0; SHARDS],
+            next_shard: 0,
+        }
     }
 
     pub(super) fn get(&self, at: SetIx) -> &FetchSet {
@@ -439,26 +458,40 @@ impl FetchSets {
         Begun::Incremental(at)
     }
 
-    /// Makes a session of a full request's set, if the cache has or can make room.
+    /// Returns the shard for the next full request, in round-robin order.
+    pub(super) fn next_shard(&mut self) -> usize {
+        let shard = self.next_shard;
+        self.next_shard = (shard + 1) % SHARDS;
+        shard
+    }
+
+    /// Makes a session of a full request's set, if the shard has or can make room.
     ///
     /// The session that had to go for it is returned too: it may have a request waiting and is still watched.
-    pub(super) fn try_cache(&mut self, at: SetIx, now: Instant, rng: &mut Rng) -> (bool, Option<SetIx>) {
+    pub(super) fn try_cache(
+        &mut self,
+        at: SetIx,
+        shard: usize,
+        now: Instant,
+        rng: &mut Rng,
+    ) -> (bool, Option<SetIx>) {
         let (privileged, size) = (self.get(at).follower.is_some(), self.get(at).len());
         let mut evicted = None;
-        if self.by_session.len() >= self.max_sessions {
-            evicted = self.evictable_for(privileged, size, now);
+        if self.shard_sizes[shard] >= self.slots_per_shard {
+            evicted = self.evictable_for(shard, privileged, size, now);
             match evicted {
                 None => return (false, None),
                 Some(gone) => self.uncache(gone),
             }
         }
         let id = loop {
-            let id = (rng.next_u32() >> 1) as i32;
+            let id = shard as i32 * IDS_PER_SHARD + (rng.next_u32() % IDS_PER_SHARD as u32) as i32;
             if id != INVALID_SESSION_ID && !self.by_session.contains_key(&id) {
                 break id;
             }
         };
         self.by_session.insert(id, at);
+        self.shard_sizes[shard] += 1;
         let set = self.get_mut(at);
         set.session_id = id;
         set.epoch = next_epoch(INITIAL_EPOCH);
@@ -466,8 +499,10 @@ impl FetchSets {
         (true, evicted)
     }
 
-    fn evictable_for(&self, privileged: bool, size: usize, now: Instant) -> Option<SetIx> {
-        let sessions = || self.iter().filter(|(_, s)| s.session_id != INVALID_SESSION_ID);
+    fn evictable_for(&self, shard: usize, privileged: bool, size: usize, now: Instant) -> Option<SetIx> {
+        let sessions = || {
+            self.iter().filter(|(_, s)| s.session_id != INVALID_SESSION_ID && shard_of(s.session_id) == shard)
+        };
         let (oldest, set) = sessions().min_by_key(|(_, s)| (s.last_used_at, s.session_id))?;
         if now.since(set.last_used_at) > MIN_EVICTION {
             return Some(oldest);
@@ -486,6 +521,7 @@ impl FetchSets {
         let id = core::mem::replace(&mut self.get_mut(at).session_id, INVALID_SESSION_ID);
         if id != INVALID_SESSION_ID {
             self.by_session.remove(&id);
+            self.shard_sizes[shard_of(id)] -= 1;
         }
     }
 

@@ -6,7 +6,7 @@ use wire::drive::Instant;
 use wire::{ErrorCode, Uuid};
 
 use super::super::session::{
-    Begun, FetchSets, FollowerId, SessionRequest, SetIx, TopicKey, TopicRef, Wanted, next_epoch,
+    Begun, FetchSets, FollowerId, SHARDS, SessionRequest, SetIx, TopicKey, TopicRef, Wanted, next_epoch,
 };
 use crate::ctx::Rng;
 
@@ -29,17 +29,27 @@ struct Bench {
 }
 
 impl Bench {
-    fn new(slots: usize) -> Bench {
-        Bench { sets: FetchSets::new(slots), rng: Rng::seed_from_u64(1) }
+    fn new(slots_per_shard: usize) -> Bench {
+        Bench { sets: FetchSets::new(slots_per_shard * SHARDS), rng: Rng::seed_from_u64(1) }
     }
 
     /// A full request for so many partitions; its session's id, 0 if there was no room. Evicted sets are removed.
     fn full(&mut self, at: u64, follower: bool, partitions: i32) -> i32 {
+        self.full_in(0, at, follower, partitions)
+    }
+
+    /// The same in the shard that is next, as a broker does it.
+    fn full_in_turn(&mut self, at: u64, follower: bool) -> i32 {
+        let shard = self.sets.next_shard();
+        self.full_in(shard, at, follower, 1)
+    }
+
+    fn full_in(&mut self, shard: usize, at: u64, follower: bool, partitions: i32) -> i32 {
         let Begun::Full(set) = self.sets.begin(at_s(at), &request((0, 0), follower)) else { panic!() };
         for partition in 0..partitions {
             want(&mut self.sets, set, partition);
         }
-        let (cached, evicted) = self.sets.try_cache(set, at_s(at), &mut self.rng);
+        let (cached, evicted) = self.sets.try_cache(set, shard, at_s(at), &mut self.rng);
         if let Some(evicted) = evicted {
             self.sets.remove(evicted);
         }
@@ -105,6 +115,24 @@ fn eviction_is_kafkas() {
     // Idle for two minutes: the one that idled longest goes, whoever comes.
     assert_ne!(b.full(124, false, 1), 0);
     assert!(!b.has(follower) && b.has(another));
+}
+
+#[test]
+fn slots_are_divided_among_eight_shards_and_rounded_down() {
+    for (slots, sessions) in [(0, 0), (7, 0), (8, 8), (15, 8), (16, 16)] {
+        let mut b = Bench { sets: FetchSets::new(slots), ..Bench::new(0) };
+        assert_eq!((0..20).filter(|_| b.full_in_turn(0, false) != 0).count(), sessions, "{slots} slots");
+    }
+}
+
+#[test]
+fn a_session_is_evicted_only_within_its_shard() {
+    let mut b = Bench::new(1);
+    let ids: Vec<i32> = (0..8).map(|shard| b.full_in_turn(0, shard != 1)).collect();
+    assert!(ids.iter().zip(0..).all(|(id, shard)| id / (i32::MAX / 8) == shard), "{ids:?}");
+    assert_eq!(b.full_in_turn(1, true), 0, "the only consumer is in the next shard");
+    assert_ne!(b.full_in_turn(1, true), 0);
+    assert_eq!(ids.iter().filter(|id| !b.has(**id)).collect::<Vec<_>>(), [&ids[1]]);
 }
 
 #[test]
