@@ -112,3 +112,29 @@ fn a_properties_file_may_hold_anything_and_have_no_end() {
         refused(file.to_str().unwrap(), "");
     }
 }
+
+#[test]
+fn two_names_or_one_id_of_log_directories_are_refused() {
+    let home = tempfile::tempdir().unwrap();
+    let run = |log_dirs: &str, words: &[&str]| {
+        let properties = format!(
+            "node.id=1\nprocess.roles=broker\nlisteners=PLAINTEXT://localhost:0\nlog.dirs={log_dirs}\n\
+             controller.listener.names=CONTROLLER\ncontroller.quorum.voters=101@localhost:1\n"
+        );
+        std::fs::write(home.path().join("p"), properties).unwrap();
+        let done = highwater(&home, words).args(["--config", "p"]).current_dir(home.path()).output().unwrap();
+        (done.status.code(), String::from_utf8_lossy(&done.stderr).into_owned())
+    };
+    let refused = |log_dirs: &str, words: &[&str], why: &str| {
+        let (code, text) = run(log_dirs, words);
+        assert!(code == Some(1) && text.contains(why), "{code:?}: {text}");
+    };
+    let format = ["storage", "format", "--cluster-id", "q1Sh-9_ISia_zwGINzRvyQ"];
+    std::os::unix::fs::symlink("a", home.path().join("link")).unwrap();
+    refused("a,link", &format, "Duplicate log directory found");
+    assert_eq!(run("a,b", &format).0, Some(0));
+    refused("a,link", &["broker"], "Duplicate log directory found");
+    refused("a,b/../a", &["broker"], "Duplicate log directory found");
+    std::fs::copy(home.path().join("a/meta.properties"), home.path().join("b/meta.properties")).unwrap();
+    refused("a,b", &["broker"], "Duplicate directory ID");
+}

@@ -194,8 +194,14 @@ fn open(
     let told =
         |error: OpenError| error.with_dirs(|dir| disk::at(root, dir).display().to_string()).to_string();
     // Nothing is written into directories of another node, not even the lock.
+    lock::check_distinct(root, &config)?;
     Node::check_directories(&config, files).map_err(told)?;
     let locks = lock::log_dirs(root, &config)?;
+    let written = Node::assign_directory_ids(&config, seed(), files).map_err(told)?;
+    files.wait_for(&written).map_err(|error| {
+        let why = files.take_complaints().pop().unwrap_or(error.to_string());
+        format!("cannot write a directory.id into meta.properties: {why}")
+    })?;
     let node = Node::open(config, seed(), clock.now(), Arc::new(StdCodecs), files).map_err(told)?;
     Ok((node, locks))
 }

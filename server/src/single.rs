@@ -237,6 +237,7 @@ pub fn format(properties: &Properties, cluster_id: &str, first: FirstVoters) -> 
         (FirstVoters::Standalone, None) => return Err("--standalone is for controllers".to_owned()),
         _ => None,
     };
+    crate::lock::check_distinct(Path::new("/"), config)?;
     let cluster = NewCluster { id: cluster_id.to_owned(), voters };
     let disk = FileDisk::new("/", Lasts::ForEver, Arc::default(), Arc::new(|| {}));
     let mut disk = disk.map_err(|e| e.to_string())?;

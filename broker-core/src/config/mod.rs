@@ -307,10 +307,13 @@ impl NodeConfig {
             Some(text) => listeners::advertise(&listeners, &text, &controller_names)?,
             None => listeners.clone(),
         };
-        let log_dirs = match raw.opt_text("log.dirs") {
-            Some(dirs) => dirs.split(',').map(path).collect(),
-            None => alloc::vec![path(&raw.text("log.dir"))],
-        };
+        let mut log_dirs: Vec<String> = Vec::new();
+        // Kafka's `ConfigDef` drops repeated entries of a list.
+        for dir in raw.opt_text("log.dirs").unwrap_or_else(|| raw.text("log.dir")).split(',').map(path) {
+            if !log_dirs.contains(&dir) {
+                log_dirs.push(dir);
+            }
+        }
         // Each of the two names stands for the other (`KafkaConfig.populateSynonyms`).
         let mut given = given.clone();
         for name in ["node.id", "broker.id"] {

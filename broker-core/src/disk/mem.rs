@@ -23,7 +23,7 @@ use content::Content;
 pub enum Op {
     /// `open` of a path.
     Open,
-    /// `read` and `read_at`.
+    /// `read`, `read_at` and `list`.
     Read,
     /// `append`.
     Append,

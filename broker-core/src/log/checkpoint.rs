@@ -125,7 +125,9 @@ pub fn offsets_text<'a>(offsets: impl Iterator<Item = (&'a str, i32, i64)>) -> S
 pub fn parse_partition_metadata(bytes: &[u8]) -> Result<Uuid, CheckpointError> {
     let text = core::str::from_utf8(bytes).map_err(|_| CheckpointError::Encoding)?;
     let mut lines = text.lines();
-    if lines.next().and_then(|line| line.strip_prefix("version:")).map(str::trim) != Some("0") {
+    // Kafka reads later versions too, so that a downgrade is possible.
+    let version = lines.next().and_then(|line| line.strip_prefix("version:"));
+    if version.is_none_or(|version| version.trim().parse::<u32>().is_err()) {
         return Err(CheckpointError::Version);
     }
     let id = lines.next().and_then(|line| line.strip_prefix("topic_id:")).map(str::trim);
@@ -231,7 +233,7 @@ mod tests {
         let golden = b"version: 0\ntopic_id: A4KVwXePTNqMm_FxtPoFyw";
         let id = parse_partition_metadata(golden).unwrap();
         assert_eq!(partition_metadata_text(id).as_bytes(), golden);
-        assert_eq!(parse_partition_metadata(b"version: 1\n"), Err(CheckpointError::Version));
+        assert_eq!(parse_partition_metadata(b"version: -1\n"), Err(CheckpointError::Version));
 
         assert_eq!(parse_clean_shutdown(b"{\"version\":0,\"brokerEpoch\":714}"), Some(714));
         assert_eq!(parse_clean_shutdown(clean_shutdown_text(-1).as_bytes()), Some(-1));

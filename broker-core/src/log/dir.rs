@@ -2,7 +2,7 @@
 //!
 //! [`LogDir::open`] is where a start begins, as in Kafka's `LogManager`: it reads the checkpoints and takes the mark of
 //! a clean shutdown away, so that a crash while loading is not mistaken for one. A checkpoint that is missing or
-//! damaged counts as empty: then more is recovered than had to be.
+//! damaged counts as empty: then more is recovered than had to be. (Kafka takes the directory offline for a damaged one.)
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -11,9 +11,12 @@ use wire::Uuid;
 use wire::sorted::SortedMap;
 
 use super::segment::at;
-use super::{LoadState, LogError, checkpoint, remove_if_exists};
+use super::{Compaction, LoadState, LogError, checkpoint, remove_if_exists};
 use crate::disk::{Disk, DiskError, Ticket};
 use crate::mutant::{Mutant, Mutants};
+
+/// The longest name of a directory that file systems accept.
+const MAX_NAME_BYTES: usize = 255;
 
 /// What a directory of a log directory is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,6 +64,8 @@ pub struct LogDir {
     high_watermarks: checkpoint::Offsets,
     log_starts: checkpoint::Offsets,
     cleaner_offsets: checkpoint::Offsets,
+    /// The checkpoints that could not be parsed, by file name.
+    damaged: Vec<(&'static str, checkpoint::CheckpointError)>,
 }
 
 /// The topic and partition in a directory's name.
@@ -73,7 +78,7 @@ fn parse_name(name: &str) -> Option<(&str, i32, PartitionDirKind)> {
     for (suffix, kind) in suffixes {
         // TOPIC-PARTITION.UUID-SUFFIX; topic names may contain dots themselves.
         if let Some((rest, unique)) = name.strip_suffix(suffix).and_then(|rest| rest.rsplit_once('.'))
-            && unique.len() == 32
+            && !unique.is_empty()
         {
             let (topic, partition) = parse_current(rest)?;
             return Some((topic, partition, kind));
@@ -89,13 +94,25 @@ fn parse_current(name: &str) -> Option<(&str, i32)> {
     (!topic.is_empty() && partition >= 0).then_some((topic, partition))
 }
 
-/// `purchases-0` → `purchases-0.UUID-delete`, cut in front so that file systems take it.
+/// Returns `purchases-0.UUID-delete` for `purchases-0`.
 pub(super) fn delete_name(name: &str, unique: Uuid) -> String {
-    let hex: String = unique.0.iter().map(|byte| alloc::format!("{byte:02x}")).collect();
-    let suffix = alloc::format!(".{hex}-delete");
     let (topic, partition) = name.rsplit_once('-').unwrap_or((name, "0"));
-    let room = 255 - suffix.len() - partition.len() - 1;
-    alloc::format!("{}-{partition}{suffix}", &topic[..topic.len().min(room)])
+    capped_name(topic, partition, unique, "delete")
+}
+
+/// Returns `TOPIC-PARTITION.UUID-stray`.
+pub(crate) fn stray_name(topic: &str, partition: i32, unique: Uuid) -> String {
+    capped_name(topic, &partition.to_string(), unique, "stray")
+}
+
+/// Shortens the topic so that file systems accept the name (`LocalLog.logDirNameWithSuffixCappedLength`).
+fn capped_name(topic: &str, partition: &str, unique: Uuid, kind: &str) -> String {
+    let hex: String = unique.0.iter().map(|byte| alloc::format!("{byte:02x}")).collect();
+    let suffix = alloc::format!("-{partition}.{hex}-{kind}");
+    // A directory that was found on the disk may have any name, also one that is not ASCII.
+    let room = MAX_NAME_BYTES.saturating_sub(suffix.len());
+    let prefix = (0..=room).rev().find_map(|end| topic.get(..end)).unwrap_or_default();
+    alloc::format!("{prefix}{suffix}")
 }
 
 fn read_meta(path: &str, disk: &mut dyn Disk) -> Result<SortedMap<String, String>, LogError> {
@@ -124,9 +141,12 @@ impl LogDir {
             remove_if_exists(disk, &file(checkpoint::CLEAN_SHUTDOWN))?;
         }
         let meta = read_meta(path, disk)?;
-        let mut offsets = |name: &str| -> Result<checkpoint::Offsets, LogError> {
+        let mut damaged = Vec::new();
+        let mut offsets = |name: &'static str| -> Result<checkpoint::Offsets, LogError> {
             let bytes = read_optional(disk, &file(name))?.unwrap_or_default();
-            Ok(checkpoint::parse_offsets(&bytes).unwrap_or_default())
+            Ok(checkpoint::parse_offsets(&bytes)
+                .inspect_err(|why| damaged.push((name, *why)))
+                .unwrap_or_default())
         };
         let recovery_points = offsets(checkpoint::RECOVERY_POINTS)?;
         let high_watermarks = offsets(checkpoint::HIGH_WATERMARKS)?;
@@ -137,6 +157,7 @@ impl LogDir {
             high_watermarks,
             log_starts,
             cleaner_offsets,
+            damaged,
             path: path.to_string(),
             meta,
             clean: mark.is_some(),
@@ -152,18 +173,27 @@ impl LogDir {
         Ok(names)
     }
 
-    /// The partitions of these names.
+    /// The partitions of these names. As in Kafka, it is an error if a directory cannot be read, or if a log that may be
+    /// used has a damaged `partition.metadata`.
     pub fn partitions(&self, names: &[String], disk: &mut dyn Disk) -> Result<Vec<PartitionDir>, LogError> {
         let mut found = Vec::new();
         for name in names {
             let Some((topic, partition, kind)) = parse_name(name) else { continue };
             let path = alloc::format!("{}/{name}", self.path);
-            // A file may bear such a name too.
-            if disk.list(&path).is_err() {
-                continue;
+            match disk.list(&path) {
+                Ok(_) => {}
+                // A file may have such a name too.
+                Err(DiskError::NotFound) => continue,
+                Err(error) => return Err(at(&path)(error)),
             }
-            let metadata = read_optional(disk, &alloc::format!("{path}/{}", checkpoint::PARTITION_METADATA))?;
-            let topic_id = metadata.and_then(|bytes| checkpoint::parse_partition_metadata(&bytes).ok());
+            let file = alloc::format!("{path}/{}", checkpoint::PARTITION_METADATA);
+            let parsed =
+                read_optional(disk, &file)?.map(|bytes| checkpoint::parse_partition_metadata(&bytes));
+            let topic_id = match parsed.transpose() {
+                Ok(topic_id) => topic_id,
+                Err(_) if matches!(kind, PartitionDirKind::Deleted | PartitionDirKind::Stray) => None,
+                Err(why) => return Err(LogError::Malformed { path: file, why: why.into() }),
+            };
             found.push(PartitionDir { topic: topic.to_string(), path, partition, topic_id, kind });
         }
         Ok(found)
@@ -186,6 +216,23 @@ impl LogDir {
         self.cleaner_offsets.get(&(topic.to_string(), partition)).copied()
     }
 
+    /// What the checkpoints say about gaps in a partition's log.
+    pub(crate) fn compaction(&self, topic: &str, partition: i32) -> Compaction {
+        // Without its recovery point the whole log is read again, and a gap may lie in what was synced long ago.
+        let up_to = match self.damaged.iter().any(|(name, _)| *name == checkpoint::RECOVERY_POINTS) {
+            true => i64::MAX,
+            false => self.cleaner_offset(topic, partition).unwrap_or(0),
+        };
+        Compaction { possible: false, up_to }
+    }
+
+    /// A warning for each checkpoint that could not be parsed.
+    pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
+        self.damaged
+            .iter()
+            .map(|(name, why)| alloc::format!("{}/{name} is damaged and is ignored: {why}", self.path))
+    }
+
     /// The cluster's id in `meta.properties`.
     pub fn cluster_id(&self) -> Option<&str> {
         self.meta.get("cluster.id").map(String::as_str)
@@ -193,7 +240,7 @@ impl LogDir {
 
     /// The node's id in `meta.properties`.
     pub fn node_id(&self) -> Option<i32> {
-        self.meta.get("node.id")?.parse().ok()
+        self.meta.get("node.id").or_else(|| self.meta.get("broker.id"))?.trim().parse().ok()
     }
 
     /// The directory's id in `meta.properties`.
@@ -291,6 +338,12 @@ mod tests {
         let long = delete_name(&alloc::format!("{}-12", "t".repeat(249)), unique);
         assert_eq!(long.len(), 255);
         assert_eq!(parse_name(&long).unwrap().1, 12);
+        for topic in ["t".repeat(249), "ü".repeat(124), alloc::format!("t{}", "ü".repeat(124))] {
+            let stray = stray_name(&topic, 12, unique);
+            assert!((254..=255).contains(&stray.len()), "{stray}");
+            assert!(matches!(parse_name(&stray), Some((_, 12, PartitionDirKind::Stray))));
+        }
+        assert_eq!(stray_name("t", 0, unique), alloc::format!("t-0.{}-stray", "ab".repeat(16)));
         assert_eq!(parse_name("purchases-0"), Some(("purchases", 0, PartitionDirKind::Current)));
         for other in ["meta.properties", "-0", "x", "x-"] {
             assert_eq!(parse_name(other), None, "{other}");

@@ -8,6 +8,9 @@
 //! way to them; a batch whose offset goes back cuts the log there and not
 //! the whole segment, and a last segment that does not end with a whole batch, or whose indexes point beyond its end,
 //! is recovered even when the stop claims to have been clean.
+//!
+//! Kafka also accepts every gap between two segments. Here a gap that compaction cannot have left ends the log, since a
+//! follower would never fetch the missing records again. [`Compaction`] says which gaps are accepted.
 
 use alloc::collections::VecDeque;
 use alloc::string::String;
@@ -38,12 +41,37 @@ fn base_of(name: &str) -> Option<i64> {
     digits.parse().ok()
 }
 
+/// What is known about the compaction of a log, beside its current `cleanup.policy`.
+///
+/// A power loss can take the tail of a segment and spare the next one. On the disk, that looks like the gap that a
+/// cleaner leaves, or a follower of a compacted log.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Compaction {
+    /// The topic was compacted earlier, or its settings are unknown: no record is removed because of a gap.
+    pub possible: bool,
+    /// Every gap that ends at or below this offset is accepted.
+    pub up_to: i64,
+}
+
 impl Log {
     /// Opens the log in `dir` (`data/purchases-0`), making it when it is missing; recovers it when it was not closed.
     pub fn open(
         dir: &str,
         config: LogConfig,
         state: LoadState,
+        now: Now,
+        disk: &mut dyn Disk,
+        codecs: &dyn Codecs,
+    ) -> Result<(Log, Recovered), LogError> {
+        Log::open_with(dir, config, state, Compaction::default(), now, disk, codecs)
+    }
+
+    /// [`Log::open`] for a log whose history may explain gaps.
+    pub(crate) fn open_with(
+        dir: &str,
+        config: LogConfig,
+        state: LoadState,
+        compaction: Compaction,
         now: Now,
         disk: &mut dyn Disk,
         codecs: &dyn Codecs,
@@ -56,6 +84,7 @@ impl Log {
             dir,
             config: &config,
             state,
+            compaction: Compaction { possible: compaction.possible || config.compact, ..compaction },
             now,
             disk,
             codecs,
@@ -64,6 +93,7 @@ impl Log {
             epochs: EpochCache::default(),
             epochs_changed: false,
             unindexed: None,
+            unexplained_gap: None,
         };
         loader.remove_leftovers()?;
         loader.epochs = loader.read_epochs()?;
@@ -72,7 +102,7 @@ impl Log {
             loader.recover()?;
         }
         let end = loader.end()?;
-        let Loader { segments, epochs, epochs_changed, recovered, unindexed, .. } = loader;
+        let Loader { segments, epochs, epochs_changed, recovered, unindexed, unexplained_gap, .. } = loader;
 
         let log_start_offset = state.log_start_offset.max(segments[0].base);
         let mut log = Log {
@@ -93,6 +123,7 @@ impl Log {
             deletions: VecDeque::new(),
             cleaned_to: None,
             cleaning: None,
+            unexplained_gap,
             config,
         };
         let changed =
@@ -127,6 +158,7 @@ struct Loader<'a> {
     dir: &'a str,
     config: &'a LogConfig,
     state: LoadState,
+    compaction: Compaction,
     now: Now,
     disk: &'a mut dyn Disk,
     codecs: &'a dyn Codecs,
@@ -136,6 +168,7 @@ struct Loader<'a> {
     epochs_changed: bool,
     /// The base of the first segment whose transaction index was emptied with its other indexes.
     unindexed: Option<i64>,
+    unexplained_gap: Option<i64>,
 }
 
 impl Loader<'_> {
@@ -251,20 +284,33 @@ impl Loader<'_> {
             self.segments[before].mark_dirty();
         }
         let mut epoch = -1;
+        // The first segment after a gap that only empty segments have followed so far.
+        let mut after_gap = None;
         for i in first..self.segments.len() {
             let next_base = self.segments.get(i + 1).map_or(i64::MAX, |next| next.base);
             let mut segment = self.segments[i].clone();
             let end = self.recover_segment(&mut segment, epoch, next_base)?;
             self.segments[i] = segment;
             epoch = end.epoch;
-            // Only compaction leaves gaps between segments.
-            let gap = !self.config.compact && end.next_offset < next_base && next_base < i64::MAX;
-            if end.invalid || gap {
+            if self.segments[i].size > 0 {
+                after_gap = None;
+            }
+            let gap =
+                end.next_offset < next_base && next_base < i64::MAX && next_base > self.compaction.up_to;
+            if end.invalid || gap && !self.compaction.possible {
                 self.remove_segments_from(i + 1)?;
                 break;
             }
+            if gap {
+                after_gap.get_or_insert(i + 1);
+                if next_base > self.state.log_start_offset {
+                    self.unexplained_gap.get_or_insert(end.next_offset);
+                }
+            }
         }
-        Ok(())
+        // A cleaner keeps the last batch that it cleans, and a follower rolls only to append. So a gap without a record
+        // after it is a lost tail in a compacted log too.
+        after_gap.map_or(Ok(()), |first| self.remove_segments_from(first))
     }
 
     /// Whether the last batches of a segment lie at or above the next one's base.
@@ -315,6 +361,9 @@ impl Loader<'_> {
             if batch.last_offset >= limit {
                 break;
             }
+            // Only compaction removes offsets from within a segment or a batch.
+            self.compaction.possible |=
+                batch.base_offset > end.next_offset || header.record_count <= header.last_offset_delta;
             segment.index(self.disk, self.config, position, &batch).map_err(on_disk)?;
             self.epochs_changed |= self.epochs.observe(batch.leader_epoch, batch.base_offset);
             position += batch.size;

@@ -58,8 +58,10 @@ pub use append::AppendTerms;
 pub use cleaner::{Cleaned, CleaningStep, CleaningTerms, Dirtiness};
 pub use config::{LogConfig, TargetCompression, TimestampType};
 pub use cut::{DeleteReason, Deleted};
+pub(crate) use dir::stray_name;
 pub use dir::{LogDir, PartitionDir, PartitionDirKind};
 pub use error::{AppendError, LogError, ReadError, RecordError};
+pub(crate) use loader::Compaction;
 pub use producer::{ActiveProducer, Guard, Verification};
 
 /// Who appends: decides what is validated.
@@ -218,6 +220,8 @@ pub struct Log {
     /// All below was cleaned, as `cleaner-offset-checkpoint` says; absent before the first cleaning.
     cleaned_to: Option<i64>,
     cleaning: Option<Box<cleaner::Cleaning>>,
+    /// Where the first gap begins that recovery accepted although a power loss may have left it.
+    unexplained_gap: Option<i64>,
 }
 
 /// Renamed files that wait for their removal.
@@ -288,6 +292,12 @@ impl Log {
     /// All below is durable.
     pub fn recovery_point(&self) -> i64 {
         self.recovery_point
+    }
+
+    /// Returns, once, where the first gap begins that either compaction or a power loss has left.
+    pub(crate) fn take_unexplained_gap(&mut self) -> Option<i64> {
+        let gap = self.unexplained_gap.take()?.max(self.log_start_offset);
+        (gap < self.next_offset).then_some(gap)
     }
 
     /// The bytes of all segments, without their indexes.
@@ -452,10 +462,15 @@ impl Log {
 
     /// Closes the files and removes the directory with all that is in it.
     pub fn delete(self, disk: &mut dyn Disk) -> Result<(), LogError> {
+        self.close_files(disk);
+        remove_if_exists(disk, &self.dir)
+    }
+
+    /// Closes the files without syncing them. The log must not be used afterwards.
+    pub(crate) fn close_files(&self, disk: &mut dyn Disk) {
         for segment in &self.segments {
             segment.close(disk);
         }
-        remove_if_exists(disk, &self.dir)
     }
 }
 

@@ -8,6 +8,7 @@
 //! The parts of a node that has both roles know nothing of each other: its broker talks to its controller over
 //! connections like any other.
 
+mod directories;
 mod dispatch;
 mod open;
 mod quorum;
@@ -499,6 +500,11 @@ impl Core {
         if broker.follows_metadata || !caught_up || broker.replicas.is_loading() {
             return;
         }
+        if let Err(why) = broker.replicas.reconcile_logs(ctx, &self.image) {
+            return self.halt(ctx, why);
+        }
+        // Logs are about to be created, and the next start recovers them with the settings in the metadata log.
+        self.raft.flush_observer_log(ctx);
         broker.follows_metadata = true;
         broker.count_coordinators(ctx, &self.image);
         let everything = ImageDelta { everything: true, ..ImageDelta::default() };
@@ -570,7 +576,9 @@ impl Core {
         for id in failed {
             broker.lifecycle.directory_failed(ctx, id);
         }
-        if broker.replicas.is_offline() {
+        if let Some(why) = broker.replicas.fatal_load_error(&ctx.config.metadata.dir) {
+            self.halt(ctx, why);
+        } else if broker.replicas.is_offline() {
             self.halt(ctx, "Shutdown broker because all log dirs have failed");
         }
         true

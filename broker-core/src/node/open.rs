@@ -8,6 +8,7 @@ use rand_core::{Rng as _, SeedableRng};
 use wire::drive::Now;
 use wire::{Codecs, Uuid};
 
+use super::directories::{Directories, directories, read_directories};
 use super::{Broker, ControllerRole, Core, Node};
 use crate::api::forward::Forwarder;
 use crate::config::NodeConfig;
@@ -24,7 +25,7 @@ use crate::net::Net;
 use crate::producer_ids::ProducerIds;
 use crate::raft::format::{FormatOptions, default_bootstrap_records};
 use crate::raft::{self, Raft, RaftConfig, VoterSet};
-use crate::replica::ReplicaManager;
+use crate::replica::{Loader, ReplicaManager, StoredSettings};
 
 /// Why a node could not be formatted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -98,6 +99,44 @@ pub enum OpenError {
     /// The metadata log could not be opened.
     #[error("{0}")]
     Raft(#[from] raft::OpenError),
+    /// Two directories have the same `directory.id`.
+    #[error(
+        "Duplicate directory ID {id} found. It was the ID of {first}, but also of {second}. If meta.properties was \
+         copied, remove the line directory.id from the copy: a new ID is generated at the next start."
+    )]
+    DuplicateDirectoryId {
+        /// The id.
+        id: Uuid,
+        /// One directory.
+        first: String,
+        /// The other one.
+        second: String,
+    },
+    /// A directory has one of the ids that Kafka reserves.
+    #[error(
+        "Invalid reserved directory ID {id} found in {dir}. Remove the line directory.id from its meta.properties: a \
+         new ID is generated at the next start."
+    )]
+    ReservedDirectoryId {
+        /// The id.
+        id: Uuid,
+        /// The directory.
+        dir: String,
+    },
+    /// A `meta.properties` of version 0 does not name the node.
+    #[error("Error: node ID not found in {0}. Its meta.properties needs version=1 and node.id.")]
+    NoNodeId(String),
+    /// There is a metadata log in a directory that is not configured for it.
+    #[error(
+        "Found unexpected metadata location in data directory `{dir}/__cluster_metadata-0` (the configured metadata \
+         directory is {configured}). Set metadata.log.dir to the directory that has the node's metadata log."
+    )]
+    MisplacedMetadataLog {
+        /// The directory in which it was found.
+        dir: String,
+        /// `metadata.log.dir`, or the first of `log.dirs`.
+        configured: String,
+    },
 }
 
 impl OpenError {
@@ -107,7 +146,13 @@ impl OpenError {
             OpenError::NotFormatted(dir)
             | OpenError::OtherNode { dir, .. }
             | OpenError::OtherCluster { dir, .. }
+            | OpenError::ReservedDirectoryId { dir, .. }
+            | OpenError::NoNodeId(dir)
             | OpenError::MetadataDir { dir, .. } => *dir = known_as(dir),
+            OpenError::DuplicateDirectoryId { first, second, .. }
+            | OpenError::MisplacedMetadataLog { dir: first, configured: second } => {
+                (*first, *second) = (known_as(first), known_as(second));
+            }
             OpenError::NoLogDir(dirs) => {
                 *dirs = dirs.split(", ").map(known_as).collect::<Vec<_>>().join(", ")
             }
@@ -158,7 +203,25 @@ impl Node {
     /// Whether the log directories are those of this node, and of one cluster. [`Node::open`] checks it as well, but by
     /// then it has begun to use some of them.
     pub fn check_directories(config: &NodeConfig, disk: &mut dyn Disk) -> Result<(), OpenError> {
-        read_directories(config, |path| LogDir::look(path, disk)).map(drop)
+        read_directories(config, disk, LogDir::look).map(drop)
+    }
+
+    /// Gives an id to each directory whose `meta.properties` has none, as Kafka does at a start. [`Node::open`] may follow
+    /// when the tickets have come back.
+    pub fn assign_directory_ids(
+        config: &NodeConfig,
+        seed: [u8; 32],
+        disk: &mut dyn Disk,
+    ) -> Result<Vec<Ticket>, OpenError> {
+        let mut rng = Rng::from_seed(seed);
+        let mut tickets = Vec::new();
+        for mut dir in read_directories(config, disk, LogDir::look)?.online {
+            if dir.directory_id().is_none() {
+                let cluster_id = dir.cluster_id().expect("it was verified").to_string();
+                tickets.push(dir.write_meta(disk, &cluster_id, config.node_id, random_uuid(&mut rng)));
+            }
+        }
+        Ok(tickets)
     }
 
     /// Opens a node over what its disk holds. `seed` is that of this incarnation's own stream of chance.
@@ -170,7 +233,8 @@ impl Node {
         disk: &mut dyn Disk,
     ) -> Result<Node, OpenError> {
         let mut rng = Rng::from_seed(seed);
-        let dirs = read_directories(&config, |path| LogDir::open_with(path, disk, config.mutants))?;
+        let Directories { online: dirs, errors } =
+            read_directories(&config, disk, |path, disk| LogDir::open_with(path, disk, config.mutants))?;
         let cluster_id: Arc<str> = dirs[0].cluster_id().unwrap_or_default().into();
         let metadata_dir = dirs.iter().find(|d| d.path == config.metadata.dir).unwrap_or(&dirs[0]);
         let directory_id = metadata_dir.directory_id().unwrap_or(Uuid::ZERO);
@@ -179,13 +243,20 @@ impl Node {
         let bootstrap = raft::format::read_bootstrap(disk, &*codecs, &config.metadata.dir);
         let bootstrap = bootstrap.map_err(OpenError::Bootstrap)?;
         let incarnation_id = random_uuid(&mut rng);
-        let clean = dirs.iter().all(|d| d.clean);
+        // As in Kafka, only `log.dirs` get the mark of a clean shutdown.
+        let clean = dirs
+            .iter()
+            .filter(|d| !config.roles.broker || config.log_dirs.contains(&d.path))
+            .all(|d| d.clean);
         let controller = config.roles.controller.then(|| ControllerRole {
             controller: Controller::new(&config, cluster_id.clone(), bootstrap),
             registrar: ControllerRegistrar::new(incarnation_id),
         });
         // What the replicas tell of their recovery is news of the first call.
         let mut out = Outputs::new(0);
+        for error in errors {
+            out.event(|| Event::Warning { text: error.to_string() });
+        }
         let broker = config.roles.broker.then(|| {
             let data: Vec<LogDir> = dirs.into_iter().filter(|d| config.log_dirs.contains(&d.path)).collect();
             let identity = Identity {
@@ -194,9 +265,15 @@ impl Node {
                 directories: data.iter().filter_map(LogDir::directory_id).collect(),
                 previous_broker_epoch: previous_epoch(&data),
             };
+            let settings = StoredSettings::read(&raft, disk, &*codecs).unwrap_or_else(|why| {
+                let text = alloc::format!("logs are recovered without the settings of their topics: {why}");
+                out.event(|| Event::Warning { text });
+                StoredSettings::default()
+            });
+            let mut loader = Loader { config: &config, now, disk, codecs: &*codecs, out: &mut out };
             Broker {
                 lifecycle: BrokerLifecycle::new(&config, identity, now.mono),
-                replicas: ReplicaManager::open(&config, data, now, disk, &*codecs, &mut out),
+                replicas: ReplicaManager::open_with(&data, settings, &mut loader),
                 forwarder: Forwarder::default(),
                 producer_ids: ProducerIds::default(),
                 transactions: TransactionCoordinator::default(),
@@ -236,51 +313,6 @@ impl Node {
 fn previous_epoch(dirs: &[LogDir]) -> Option<i64> {
     let first = dirs.first()?.clean_broker_epoch?;
     dirs.iter().all(|d| d.clean_broker_epoch == Some(first)).then_some(first)
-}
-
-/// The log directories and the metadata log directory, each once.
-fn directories(config: &NodeConfig) -> impl Iterator<Item = &str> {
-    let metadata = Some(config.metadata.dir.as_str()).filter(|dir| !config.log_dirs.iter().any(|d| d == dir));
-    metadata.into_iter().chain(config.log_dirs.iter().map(String::as_str))
-}
-
-/// Reads the directories, which must belong together. One that the disk does not give is offline from the beginning,
-/// unless the metadata log lies there.
-fn read_directories(
-    config: &NodeConfig,
-    mut read: impl FnMut(&str) -> Result<LogDir, LogError>,
-) -> Result<Vec<LogDir>, OpenError> {
-    let mut dirs: Vec<LogDir> = Vec::new();
-    for path in directories(config) {
-        let dir = match read(path) {
-            Ok(dir) => dir,
-            Err(error @ LogError::Disk { .. }) if path == config.metadata.dir => {
-                return Err(OpenError::MetadataDir { dir: path.to_string(), error });
-            }
-            Err(LogError::Disk { .. }) => continue,
-            Err(error) => return Err(error.into()),
-        };
-        let Some(cluster_id) = dir.cluster_id() else {
-            return Err(OpenError::NotFormatted(path.to_string()));
-        };
-        if let Some(stored) = dir.node_id().filter(|id| *id != config.node_id) {
-            return Err(OpenError::OtherNode { dir: path.to_string(), configured: config.node_id, stored });
-        }
-        if let Some(expected) = dirs.first().and_then(LogDir::cluster_id)
-            && expected != cluster_id
-        {
-            return Err(OpenError::OtherCluster {
-                dir: path.to_string(),
-                expected: expected.to_string(),
-                stored: cluster_id.to_string(),
-            });
-        }
-        dirs.push(dir);
-    }
-    if config.roles.broker && !dirs.iter().any(|d| config.log_dirs.contains(&d.path)) {
-        return Err(OpenError::NoLogDir(config.log_dirs.join(", ")));
-    }
-    Ok(dirs)
 }
 
 /// A random UUID whose text does not begin with a dash, which command lines would take for an option.

@@ -113,6 +113,10 @@ impl Core {
         if let Some(broker) = &mut self.broker
             && broker.follows_metadata
         {
+            if delta.everything || !delta.topics_created.is_empty() || !delta.configs.is_empty() {
+                // The next start recovers the logs with these settings, also after a power loss.
+                self.raft.flush_observer_log(ctx);
+            }
             broker.count_coordinators(ctx, &self.image);
             broker.replicas.on_metadata(ctx, &self.image, &delta);
             broker.transactions.on_metadata(ctx, &mut broker.replicas, &self.image);

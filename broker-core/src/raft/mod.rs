@@ -45,6 +45,7 @@ mod rpc;
 mod signal;
 mod snapshot;
 mod state;
+mod stored;
 mod transport;
 mod turn;
 mod voters;

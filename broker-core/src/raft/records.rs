@@ -18,7 +18,7 @@ use crate::metadata::record_version;
 const FRAME_VERSION: u32 = 1;
 
 /// A batch is not larger than this when it is decompressed.
-const DECOMPRESSED_LIMIT: usize = 64 << 20;
+pub(super) const DECOMPRESSED_LIMIT: usize = 64 << 20;
 
 /// Why what stands in a log or snapshot cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -48,7 +48,7 @@ pub(super) fn encode_record(record: &MetadataRecord, metadata_version: i16) -> V
     w.into_bytes().expect("checked just now")
 }
 
-fn decode_record(offset: i64, value: Option<&[u8]>) -> Result<MetadataRecord, RecordsError> {
+pub(super) fn decode_record(offset: i64, value: Option<&[u8]>) -> Result<MetadataRecord, RecordsError> {
     let mut r = Reader::from_slice(value.ok_or(RecordsError::Null(offset))?);
     let frame = r.uvarint()?;
     if frame != FRAME_VERSION {

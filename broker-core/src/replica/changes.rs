@@ -158,6 +158,8 @@ impl ReplicaManager {
         let Some(ix) = self.replica(ctx, image, local.topic, local.index, local.registration) else { return };
         self.check_assignment(ctx, ix, local.registration);
         self.stop_fetching(ix);
+        // A leader has no other copy to compare with, so its gaps stay, as in Kafka.
+        self.table.get_mut(ix).log_mut().take_unexplained_gap();
         // What followers fetched so far belongs to the epoch that ends.
         self.notify_changed(ix, false);
         let partition = self.table.get_mut(ix);
@@ -211,13 +213,28 @@ impl ReplicaManager {
             self.stop_fetching(ix);
         } else if new_epoch {
             self.stop_fetching(ix);
-            if image.broker(registration.leader).is_some() {
+            if image.broker(registration.leader).is_some() && self.truncate_at_gap(ctx, ix, registration) {
                 self.start_fetching(ctx, ix);
             }
         }
         if led || new_epoch {
             self.notify_changed(ix, true);
         }
+    }
+
+    /// Truncates a compacted log at a gap that a power loss may have left, so that the rest is fetched again. Otherwise
+    /// the replica would rejoin the ISR without committed records. Returns whether the replica is still online.
+    fn truncate_at_gap(
+        &mut self,
+        ctx: &mut Ctx<'_>,
+        ix: PartitionIx,
+        registration: &PartitionRegistration,
+    ) -> bool {
+        let Some(gap) = self.table.get_mut(ix).log_mut().take_unexplained_gap() else { return true };
+        // A replica that can be elected must keep every record that it has.
+        let is_eligible =
+            registration.isr.contains(&self.node_id) || registration.elr.contains(&self.node_id);
+        is_eligible || self.truncate(ctx, ix, gap).is_ok()
     }
 
     /// Takes the log's settings, and those that replication reads, from the configurations in force.

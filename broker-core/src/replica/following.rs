@@ -191,7 +191,11 @@ impl Fetcher {
     #[inline(always)]
     pub fn follow_end(&mut self, slot: u32, partition: &Partition) {
         let followed = self.followed.get_mut(slot).expect("a followed partition");
-        if partition.flush_barrier.is_some() && !core::mem::replace(&mut followed.flushing, true) {
+        // Records in a log without `partition.metadata` would be in a stray log after a crash.
+        let lacks_topic_id = partition.creating && partition.log().log_end_offset() > 0;
+        if (partition.flush_barrier.is_some() || lacks_topic_id)
+            && !core::mem::replace(&mut followed.flushing, true)
+        {
             // The leader counts what is fetched next as proof of what came before it.
             self.busy += 1;
         }

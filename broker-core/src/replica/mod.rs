@@ -70,6 +70,7 @@ pub use alter::AlterPartitionCall;
 pub use fetcher::FetchCall;
 pub use markers::OffsetsMarker;
 pub use state_log::{StateChange, StateLog, StatePartition, StateSignal};
+pub(crate) use storage::{Loader, StoredSettings};
 pub use verify::{OffsetsVerified, VerifyCall};
 
 use alter::AlterPartitions;
@@ -82,7 +83,7 @@ use isr::{Brokers, Follower};
 use partition::PartitionIx;
 use purgatory::{Purgatory, Waiting};
 use session::{FetchSets, SetIx};
-use storage::{Loader, Storage};
+use storage::Storage;
 use table::Table;
 
 use crate::config::{NodeConfig, ReplicaConfig};
@@ -237,7 +238,7 @@ pub struct ReplicaManager {
 impl ReplicaManager {
     /// Loads the logs of the log directories that could be opened (`dirs`); the others of `log.dirs` are offline. Where
     /// there are many, most are loaded in calls of [`ReplicaManager::on_timer`], and the replicas can follow the metadata
-    /// only after that.
+    /// only after that. The logs are recovered with the broker's settings, and no record is removed because of a gap.
     pub fn open(
         config: &NodeConfig,
         dirs: Vec<LogDir>,
@@ -246,6 +247,17 @@ impl ReplicaManager {
         codecs: &dyn Codecs,
         out: &mut Outputs,
     ) -> ReplicaManager {
+        let mut with = Loader { config, now, disk, codecs, out };
+        ReplicaManager::open_with(&dirs, StoredSettings::default(), &mut with)
+    }
+
+    /// [`ReplicaManager::open`] with the settings of the topics.
+    pub(crate) fn open_with(
+        dirs: &[LogDir],
+        settings: StoredSettings,
+        with: &mut Loader<'_>,
+    ) -> ReplicaManager {
+        let (config, now) = (with.config, with.now);
         let schedule = Schedule::new(now.mono, &config.replica);
         let mut manager = ReplicaManager {
             node_id: config.node_id,
@@ -278,7 +290,7 @@ impl ReplicaManager {
             offsets_markers: Vec::new(),
             offsets_verified: Vec::new(),
         };
-        manager.load(&dirs, &mut Loader { config, now, disk, codecs, out });
+        manager.load(dirs, settings, with);
         manager
     }
 

@@ -6,7 +6,9 @@
 
 mod checkpoint;
 mod load;
+mod reconcile;
 mod shutdown;
+mod stored_settings;
 mod upkeep;
 
 use alloc::boxed::Box;
@@ -17,7 +19,8 @@ use alloc::vec::Vec;
 use wire::Uuid;
 use wire::drive::Instant;
 
-pub(super) use load::Loader;
+pub(crate) use load::Loader;
+pub(crate) use stored_settings::StoredSettings;
 
 use super::ReplicaManager;
 use super::partition::{Partition, PartitionIx};
@@ -26,7 +29,7 @@ use crate::ctx::Ctx;
 use crate::disk::{DiskError, Ticket};
 use crate::event::{Event, TopicPartition};
 use crate::io::{Output, Outputs};
-use crate::log::{LoadState, Log, LogDir, LogError, Synced};
+use crate::log::{Compaction, LoadState, Log, LogDir, LogError, PartitionDir, Synced};
 use crate::metadata::{MetadataImage, PartitionRegistration, TopicImage, directory};
 
 /// So many logs are loaded or closed in one call: each takes some file operations, and heartbeats and a quorum wait for
@@ -60,6 +63,8 @@ pub(super) struct Dir {
     high_watermarks_stale: bool,
     /// `cleaner-offset-checkpoint` as last written by this process.
     cleaned: Vec<(Arc<str>, i32, i64)>,
+    /// Why its logs could not be loaded.
+    load_error: Option<LogError>,
 }
 
 /// A log that was found on the disk and that the metadata has not yet spoken of.
@@ -68,6 +73,18 @@ struct Loaded {
     log: Log,
     topic_id: Option<Uuid>,
     dir: usize,
+}
+
+/// Topic, partition, and a number that distinguishes several logs of one partition: 0 for the first or only one.
+type LoadedKey = (Arc<str>, i32, usize);
+
+/// A `-future` directory: the target of a move between log directories. It is opened only if it becomes the current log.
+#[derive(Clone, Debug)]
+struct FutureLog {
+    dir: usize,
+    found: PartitionDir,
+    state: LoadState,
+    compaction: Compaction,
 }
 
 /// A log on its way out.
@@ -82,7 +99,7 @@ enum Dead {
 enum Purpose {
     Log(PartitionIx),
     /// A log that the metadata has not yet spoken of.
-    Loaded(Arc<str>, i32),
+    Loaded(LoadedKey),
     /// A partition's `partition.metadata`.
     Creation(PartitionIx),
     Other,
@@ -98,7 +115,10 @@ pub(super) struct Storage {
     unclosed: VecDeque<shutdown::Unclosed>,
     /// When the next logs have their turn to be loaded or closed.
     pub(super) step_at: Option<Instant>,
-    loaded: BTreeMap<(Arc<str>, i32), Loaded>,
+    /// Present while logs are loaded.
+    stored_settings: Option<Arc<StoredSettings>>,
+    loaded: BTreeMap<LoadedKey, Loaded>,
+    futures: Vec<FutureLog>,
     tickets: BTreeMap<Ticket, (usize, Purpose)>,
     dead: BTreeMap<(Instant, u64), (usize, Dead)>,
     deaths: u64,
@@ -115,7 +135,7 @@ impl Storage {
 
     /// Whether a log was found on the disk that the metadata has not yet spoken of.
     pub(super) fn has_loaded(&self, topic: &Arc<str>, partition: i32) -> bool {
-        self.loaded.contains_key(&(topic.clone(), partition))
+        self.loaded.contains_key(&(topic.clone(), partition, 0))
     }
 }
 
@@ -141,29 +161,6 @@ impl ReplicaManager {
         !self.storage.failed.is_empty()
     }
 
-    /// The metadata is complete as of now: logs that it does not give to this broker are put aside.
-    pub fn metadata_caught_up(&mut self, ctx: &mut Ctx<'_>) {
-        for ((topic, partition), loaded) in core::mem::take(&mut self.storage.loaded) {
-            self.put_aside(ctx, &topic, partition, loaded);
-        }
-    }
-
-    /// Renames a log's directory to `TOPIC-PARTITION.UUID-stray`: it is no longer of this broker, but nobody said that
-    /// it may be deleted.
-    fn put_aside(&mut self, ctx: &mut Ctx<'_>, topic: &Arc<str>, partition: i32, loaded: Loaded) {
-        let unique = random_uuid(ctx);
-        let hex: String = unique.0.iter().map(|byte| alloc::format!("{byte:02x}")).collect();
-        let to = alloc::format!("{}.{hex}-stray", loaded.log.dir());
-        let text = alloc::format!("{topic}-{partition} is not of this broker and is now {to}");
-        if let Err(error) = ctx.disk.rename(loaded.log.dir(), &to) {
-            self.log_dir_failed(ctx, loaded.dir, &alloc::format!("{}: {error}", loaded.log.dir()));
-            return;
-        }
-        let ticket = ctx.disk.sync_dir(&self.storage.dirs[loaded.dir].path);
-        self.register(loaded.dir, ticket, Purpose::Other);
-        ctx.out.event(|| Event::Warning { text });
-    }
-
     // --- creating and deleting
 
     /// This broker's replica of a partition: the one it has, the one on its disk, or a new one. `None` if its log
@@ -179,12 +176,11 @@ impl ReplicaManager {
         if let Some(ix) = self.table.find(TopicRef::Id(topic.id), index) {
             return self.table.get(ix).log.is_some().then_some(ix);
         }
-        let (log, dir, new) = match self.storage.loaded.remove(&(topic.name.clone(), index)) {
-            Some(found) if found.topic_id.is_none_or(|id| id == topic.id) => {
-                (found.log, found.dir, found.topic_id.is_none())
-            }
+        let (log, dir, new) = match self.storage.loaded.remove(&(topic.name.clone(), index, 0)) {
+            Some(found) if found.topic_id == Some(topic.id) => (found.log, found.dir, false),
             other => {
-                // The topic was deleted and made anew while this broker was away.
+                // The topic was deleted and made anew while this broker was away. A log without a topic id may be of
+                // such a topic too, so it is a stray as in Kafka (`BrokerMetadataPublisher.initializeManagers`).
                 if let Some(old) = other {
                     self.put_aside(ctx, &topic.name, index, old);
                 }
@@ -264,16 +260,21 @@ impl ReplicaManager {
 
     /// Renames a log's directory now and removes it after `file.delete.delay.ms`.
     pub(super) fn delete_log(&mut self, ctx: &mut Ctx<'_>, partition: Partition) {
-        let Some(mut log) = partition.log else { return };
+        if let Some(log) = partition.log {
+            self.delete_log_in(ctx, partition.dir, log);
+        }
+    }
+
+    fn delete_log_in(&mut self, ctx: &mut Ctx<'_>, dir: usize, mut log: Log) {
         let unique = random_uuid(ctx);
         if let Err(error) = log.rename_for_delete(ctx.disk, unique) {
-            return self.log_dir_failed(ctx, partition.dir, &alloc::format!("{error}"));
+            return self.log_dir_failed(ctx, dir, &alloc::format!("{error}"));
         }
         for ticket in log.take_tickets() {
-            self.register(partition.dir, ticket, Purpose::Other);
+            self.register(dir, ticket, Purpose::Other);
         }
         let delay = log.config().file_delete_delay_ms.max(0) as u64;
-        self.bury(partition.dir, ctx.now.mono.plus_millis(delay), Dead::Log(Box::new(log)));
+        self.bury(dir, ctx.now.mono.plus_millis(delay), Dead::Log(Box::new(log)));
     }
 
     /// Removes what was deleted long enough ago.
@@ -357,17 +358,22 @@ impl ReplicaManager {
                 }
                 self.cleaning_synced(ix, ctx.now.mono);
             }
-            Purpose::Loaded(topic, partition) => {
-                let key = (topic, partition);
+            Purpose::Loaded(key) => {
                 if let Some(loaded) = self.storage.loaded.get_mut(&key)
                     && let Synced::Flushed { recovery_point: up_to } = loaded.log.synced(ticket, result)
                 {
-                    let (topic, partition) = key;
+                    let (topic, partition, _) = key;
                     let partition = TopicPartition { topic, partition };
                     ctx.out.event(|| Event::LogFlushed { partition, up_to });
                 }
             }
-            Purpose::Creation(ix) => self.table.get_mut(ix).creating = false,
+            Purpose::Creation(ix) => {
+                let partition = self.table.get_mut(ix);
+                partition.creating = false;
+                if partition.flush_barrier.is_none() {
+                    self.follower_flushed(ix);
+                }
+            }
             Purpose::Other => {}
         }
         if !self.purgatory.held.is_empty() {
@@ -451,6 +457,17 @@ impl ReplicaManager {
     /// Whether every log directory is offline: a broker has nothing to live for then.
     pub fn is_offline(&self) -> bool {
         self.storage.dirs.iter().all(|d| d.log_dir.is_none())
+    }
+
+    /// Why the broker cannot go on, if a directory whose logs could not be loaded is the last one or has the metadata log.
+    pub(crate) fn fatal_load_error(&self, metadata_dir: &str) -> Option<String> {
+        let mut failed = self.storage.dirs.iter().filter_map(|d| Some((&d.path, d.load_error.as_ref()?)));
+        if self.is_offline() {
+            let (_, error) = failed.next_back()?;
+            return Some(alloc::format!("Shutdown broker because all log dirs have failed: {error}"));
+        }
+        let (path, error) = failed.find(|(path, _)| *path == metadata_dir)?;
+        Some(alloc::format!("Shutdown broker because the metadata log dir {path} has failed: {error}"))
     }
 
     /// Whether any log directory is offline.

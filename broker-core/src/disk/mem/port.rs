@@ -56,6 +56,7 @@ impl Disk for MemDisk {
     }
 
     fn list(&mut self, path: &str) -> Result<Vec<String>, DiskError> {
+        self.strike(Op::Read, path)?;
         let inode = self.lookup(path).ok_or(DiskError::NotFound)?;
         match &self.nodes[&inode] {
             Node::Dir { cache, .. } => Ok(cache.keys().cloned().collect()),

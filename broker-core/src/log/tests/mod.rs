@@ -4,6 +4,7 @@ mod append;
 mod cleaner;
 mod cut;
 mod flush;
+mod gaps;
 mod producers;
 mod recovery;
 mod transactions;

@@ -19,17 +19,17 @@ use crate::io::Listener;
 use crate::node::NodeState;
 
 /// Starts everything and waits until it serves.
-fn started(mut lab: Lab) -> Lab {
+pub(super) fn started(mut lab: Lab) -> Lab {
     lab.start_all();
     lab.run_until(20_000, "every node serves", Lab::all_running);
     lab
 }
 
-fn client(lab: &mut Lab, broker: i32) -> Client {
+pub(super) fn client(lab: &mut Lab, broker: i32) -> Client {
     lab.dial(&format!("broker-{broker}"), Listener::Broker)
 }
 
-fn create_topic(lab: &mut Lab, client: &mut Client, name: &str, partitions: i32, replicas: i16) {
+pub(super) fn create_topic(lab: &mut Lab, client: &mut Client, name: &str, partitions: i32, replicas: i16) {
     let topic = CreatableTopic {
         name: name.into(),
         num_partitions: partitions,
@@ -94,7 +94,7 @@ fn batch(values: &[&str]) -> Rope {
 }
 
 /// Produces to a partition; the error and the base offset.
-fn produce(
+pub(super) fn produce(
     lab: &mut Lab,
     client: &mut Client,
     topic: Uuid,
@@ -139,7 +139,7 @@ fn fetch(lab: &mut Lab, client: &mut Client, topic: Uuid, index: i32, offset: i6
     })
 }
 
-fn topic_id(lab: &Lab, name: &str) -> Uuid {
+pub(super) fn topic_id(lab: &Lab, name: &str) -> Uuid {
     lab.node("broker-1").image().topics.id_of(name).unwrap()
 }
 
@@ -562,7 +562,7 @@ fn power_lost_everywhere_loses_nothing_of_what_was_agreed() {
 }
 
 /// Sets one setting of a resource; the error and its text.
-fn alter_config(
+pub(super) fn alter_config(
     lab: &mut Lab,
     c: &mut Client,
     kind: i8,

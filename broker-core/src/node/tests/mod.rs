@@ -1,6 +1,7 @@
 //! Nodes working together: what no part shows alone.
 
 mod consumer_groups;
+mod directories;
 mod group_frames;
 mod hostile;
 mod idempotence;
@@ -9,5 +10,6 @@ mod life;
 mod many_logs;
 mod mixed_groups;
 mod quotas;
+mod recovery;
 mod transaction_frames;
 mod transactions;

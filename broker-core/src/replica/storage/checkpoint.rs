@@ -15,7 +15,7 @@ impl ReplicaManager {
             let Some(log_dir) = &self.storage.dirs[dir].log_dir else { continue };
             let logs = self.table.iter().filter(|(_, p)| p.dir == dir && p.log.is_some());
             let waiting = (self.storage.loaded.iter().filter(|(_, l)| l.dir == dir))
-                .map(|((topic, partition), l)| (&**topic, *partition, l.log.high_watermark()));
+                .map(|((topic, partition, _), l)| (&**topic, *partition, l.log.high_watermark()));
             let entries = logs.map(|(_, p)| (&*p.topic, p.index, p.log().high_watermark())).chain(waiting);
             let mut entries = entries.peekable();
             // What a directory told of logs that it has no more has to go.
@@ -33,7 +33,7 @@ impl ReplicaManager {
         let Some(log_dir) = &self.storage.dirs[dir].log_dir else { return };
         let logs = self.table.iter().filter(|(_, p)| p.dir == dir && p.log.is_some());
         let waiting = (self.storage.loaded.iter().filter(|(_, l)| l.dir == dir))
-            .map(|((topic, partition), l)| (&**topic, *partition, l.log.recovery_point()));
+            .map(|((topic, partition, _), l)| (&**topic, *partition, l.log.recovery_point()));
         let entries = logs.map(|(_, p)| (&*p.topic, p.index, p.log().recovery_point())).chain(waiting);
         let ticket = log_dir.write_recovery_points(ctx.disk, entries);
         self.register(dir, ticket, Purpose::Other);
@@ -45,13 +45,13 @@ impl ReplicaManager {
         let logs =
             self.table.iter().filter(|(_, p)| p.dir == dir).filter_map(|(_, p)| Some((p, p.log.as_ref()?)));
         let waiting = (self.storage.loaded.iter().filter(|(_, l)| l.dir == dir))
-            .map(|((topic, partition), l)| (&**topic, *partition, &l.log));
+            .map(|((topic, partition, _), l)| (&**topic, *partition, &l.log));
         let entries = logs.map(|(p, log)| (&*p.topic, p.index, log)).chain(waiting);
         let entries = entries.filter(|(_, _, log)| log.log_start_offset() > log.first_segment_base());
-        let ticket = log_dir.write_log_starts(
-            ctx.disk,
-            entries.map(|(topic, index, log)| (topic, index, log.log_start_offset())),
-        );
+        let futures = (self.storage.futures.iter().filter(|f| f.dir == dir && f.state.log_start_offset > 0))
+            .map(|f| (&*f.found.topic, f.found.partition, f.state.log_start_offset));
+        let entries = entries.map(|(topic, index, log)| (topic, index, log.log_start_offset()));
+        let ticket = log_dir.write_log_starts(ctx.disk, futures.chain(entries));
         self.register(dir, ticket, Purpose::Other);
     }
 
@@ -60,7 +60,7 @@ impl ReplicaManager {
         let logs = self.table.iter().filter(|(_, p)| p.dir == dir);
         let logs = logs.filter_map(|(_, p)| Some((p.topic.clone(), p.index, p.log.as_ref()?.cleaned_to()?)));
         let waiting = (self.storage.loaded.iter().filter(|(_, l)| l.dir == dir))
-            .filter_map(|((topic, partition), l)| Some((topic.clone(), *partition, l.log.cleaned_to()?)));
+            .filter_map(|((topic, partition, _), l)| Some((topic.clone(), *partition, l.log.cleaned_to()?)));
         let entries: Vec<(Arc<str>, i32, i64)> = logs.chain(waiting).collect();
         let state = &mut self.storage.dirs[dir];
         let Some(log_dir) = &state.log_dir else { return };

@@ -3,17 +3,17 @@
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use wire::drive::Now;
+use wire::drive::{Instant, Now};
 use wire::{Codecs, Uuid};
 
 use super::super::ReplicaManager;
-use super::{Dead, Dir, Loaded, Purpose, STEP, Stage, tell_opened};
-use crate::config::{Dynamic, NodeConfig};
+use super::{Dead, Dir, FutureLog, Loaded, Purpose, STEP, Stage, StoredSettings, tell_opened};
+use crate::config::NodeConfig;
 use crate::ctx::Ctx;
 use crate::disk::Disk;
 use crate::event::{Event, TopicPartition};
 use crate::io::Outputs;
-use crate::log::{Log, LogConfig, LogDir, LogError, PartitionDir, PartitionDirKind};
+use crate::log::{Compaction, LoadState, Log, LogConfig, LogDir, LogError, PartitionDir, PartitionDirKind};
 
 /// Directories of partitions, by their names.
 #[derive(Clone, Debug)]
@@ -23,7 +23,7 @@ pub(in crate::replica) struct Found {
 }
 
 /// What loading needs: a node that is being opened has no [`Ctx`] yet.
-pub(in crate::replica) struct Loader<'a> {
+pub(crate) struct Loader<'a> {
     pub config: &'a NodeConfig,
     pub now: Now,
     pub disk: &'a mut dyn Disk,
@@ -33,7 +33,13 @@ pub(in crate::replica) struct Loader<'a> {
 
 impl ReplicaManager {
     /// Loads the first logs of the directories that could be opened.
-    pub(in crate::replica) fn load(&mut self, dirs: &[LogDir], with: &mut Loader<'_>) {
+    pub(in crate::replica) fn load(
+        &mut self,
+        dirs: &[LogDir],
+        settings: StoredSettings,
+        with: &mut Loader<'_>,
+    ) {
+        self.storage.stored_settings = Some(Arc::new(settings));
         let mut room = STEP;
         for path in &with.config.log_dirs {
             let log_dir = dirs.iter().find(|d| d.path == *path).cloned();
@@ -48,6 +54,7 @@ impl ReplicaManager {
                 pending: 0,
                 high_watermarks_stale: true,
                 cleaned: Vec::new(),
+                load_error: None,
             });
             if let Some(ticket) = removed {
                 self.register(at, ticket, Purpose::Other);
@@ -56,7 +63,14 @@ impl ReplicaManager {
                 self.load_failed(at, &error, with.out);
             }
         }
-        self.storage.step_at = self.is_loading().then_some(with.now.mono);
+        self.schedule_loading(with.now.mono);
+    }
+
+    fn schedule_loading(&mut self, now: Instant) {
+        self.storage.step_at = self.is_loading().then_some(now);
+        if !self.is_loading() {
+            self.storage.stored_settings = None;
+        }
     }
 
     fn load_dir(&mut self, at: usize, room: &mut usize, with: &mut Loader<'_>) -> Result<(), LogError> {
@@ -68,6 +82,9 @@ impl ReplicaManager {
             with.out.event(|| Event::LogDirOffline { dir, why });
             return Ok(());
         };
+        for text in log_dir.warnings() {
+            with.out.event(|| Event::Warning { text });
+        }
         let mut names = log_dir.names(with.disk)?;
         let later = names.split_off(names.len().min(*room));
         *room -= names.len();
@@ -94,11 +111,13 @@ impl ReplicaManager {
         if let Err(error) = self.load_logs(dir, &names, &mut with) {
             self.load_failed(dir, &error, with.out);
         }
+        self.schedule_loading(with.now.mono);
     }
 
     /// The directory is offline, with all that was found in it.
     fn load_failed(&mut self, at: usize, error: &LogError, out: &mut Outputs) {
-        let Dir { path, id, log_dir, .. } = &mut self.storage.dirs[at];
+        let Dir { path, id, log_dir, load_error, .. } = &mut self.storage.dirs[at];
+        *load_error = Some(error.clone());
         *log_dir = None;
         self.storage.failed.push(*id);
         self.storage.unloaded.retain(|found| found.dir != at);
@@ -109,16 +128,32 @@ impl ReplicaManager {
     fn load_logs(&mut self, at: usize, names: &[String], with: &mut Loader<'_>) -> Result<(), LogError> {
         // A sync that failed may have taken it offline since its names were read.
         let Some(log_dir) = self.storage.dirs[at].log_dir.clone() else { return Ok(()) };
-        let config = with.config.log_config(Dynamic::default());
+        let settings = self.storage.stored_settings.clone().expect("settings are kept while logs are loaded");
+        // The names are sorted, so the partitions of a topic follow each other.
+        let mut last: Option<(String, LogConfig)> = None;
         for found in log_dir.partitions(names, with.disk)? {
+            let possible = settings.may_be_compacted(&found);
+            let compaction = Compaction { possible, ..log_dir.compaction(&found.topic, found.partition) };
             match found.kind {
-                PartitionDirKind::Current => self.load_log(at, &log_dir, found, config.clone(), with)?,
+                PartitionDirKind::Current => {
+                    last.take_if(|(topic, _)| *topic != found.topic);
+                    let (_, config) = last.get_or_insert_with(|| {
+                        (found.topic.clone(), settings.log_config(with.config, &found.topic))
+                    });
+                    self.load_log(at, &log_dir, found, config.clone(), compaction, with)?;
+                }
                 PartitionDirKind::Deleted => {
-                    let delay = config.file_delete_delay_ms;
+                    let delay = settings.default_log_config(with.config).file_delete_delay_ms;
                     let due = with.now.mono.plus_millis(delay.max(0) as u64);
                     self.bury(at, due, Dead::Path(found.path));
                 }
-                PartitionDirKind::Future | PartitionDirKind::Stray => {}
+                PartitionDirKind::Future => {
+                    // A broker that stops before it has caught up marks the directory clean without opening this log.
+                    let state =
+                        LoadState { clean: false, ..log_dir.load_state(&found.topic, found.partition) };
+                    self.storage.futures.push(FutureLog { dir: at, found, state, compaction });
+                }
+                PartitionDirKind::Stray => {}
             }
         }
         Ok(())
@@ -130,10 +165,12 @@ impl ReplicaManager {
         log_dir: &LogDir,
         found: PartitionDir,
         config: LogConfig,
+        compaction: Compaction,
         with: &mut Loader<'_>,
     ) -> Result<(), LogError> {
         let state = log_dir.load_state(&found.topic, found.partition);
-        let (mut log, recovered) = Log::open(&found.path, config, state, with.now, with.disk, with.codecs)?;
+        let (mut log, recovered) =
+            Log::open_with(&found.path, config, state, compaction, with.now, with.disk, with.codecs)?;
         log.set_cleaned_to(log_dir.cleaner_offset(&found.topic, found.partition));
         for ticket in log.take_tickets() {
             self.register(at, ticket, Purpose::Other);
@@ -148,7 +185,11 @@ impl ReplicaManager {
         }
         tell_opened(with.out, &topic, found.topic_id, found.partition, &log);
         let loaded = Loaded { log, topic_id: found.topic_id, dir: at };
-        self.storage.loaded.insert((topic, found.partition), loaded);
+        let mut key = (topic, found.partition, 0);
+        while self.storage.loaded.contains_key(&key) {
+            key.2 += 1;
+        }
+        self.storage.loaded.insert(key, loaded);
         Ok(())
     }
 }

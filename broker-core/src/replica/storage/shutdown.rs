@@ -1,10 +1,8 @@
 //! The orderly end of the log directories: all logs, then the checkpoints, then the marks of a clean shutdown.
 
-use alloc::sync::Arc;
-
 use super::super::ReplicaManager;
 use super::super::partition::PartitionIx;
-use super::{Purpose, STEP, Stage};
+use super::{LoadedKey, Purpose, STEP, Stage};
 use crate::ctx::Ctx;
 
 /// A log that an orderly end has to close.
@@ -12,7 +10,7 @@ use crate::ctx::Ctx;
 pub(in crate::replica) enum Unclosed {
     Replica(PartitionIx),
     /// The metadata has not spoken of it yet.
-    Loaded(Arc<str>, i32),
+    Loaded(LoadedKey),
 }
 
 impl ReplicaManager {
@@ -33,7 +31,6 @@ impl ReplicaManager {
     pub(in crate::replica) fn next_step(&mut self, ctx: &mut Ctx<'_>) {
         if self.is_loading() {
             self.load_next(ctx);
-            self.storage.step_at = self.is_loading().then_some(ctx.now.mono);
             if self.stopping && !self.is_loading() {
                 self.begin_closing(ctx);
             }
@@ -46,7 +43,7 @@ impl ReplicaManager {
         self.checkpoint_high_watermarks(ctx);
         // Logs of which the metadata has not spoken yet are closed as well: the mark of a clean shutdown speaks for them,
         // too, and what recovery made of them is not durable by itself.
-        let loaded = self.storage.loaded.keys().map(|(topic, index)| Unclosed::Loaded(topic.clone(), *index));
+        let loaded = self.storage.loaded.keys().cloned().map(Unclosed::Loaded);
         self.storage.unclosed =
             self.table.iter().map(|(ix, _)| Unclosed::Replica(ix)).chain(loaded).collect();
         self.close_next(ctx);
@@ -56,7 +53,7 @@ impl ReplicaManager {
         for _ in 0..STEP {
             match self.storage.unclosed.pop_front() {
                 Some(Unclosed::Replica(ix)) => self.close_replica(ctx, ix),
-                Some(Unclosed::Loaded(topic, index)) => self.close_loaded(ctx, (topic, index)),
+                Some(Unclosed::Loaded(key)) => self.close_loaded(ctx, key),
                 None => break,
             }
         }
@@ -79,14 +76,14 @@ impl ReplicaManager {
         self.after_log_change(ix);
     }
 
-    fn close_loaded(&mut self, ctx: &mut Ctx<'_>, key: (Arc<str>, i32)) {
+    fn close_loaded(&mut self, ctx: &mut Ctx<'_>, key: LoadedKey) {
         let Some(loaded) = self.storage.loaded.get_mut(&key) else { return };
         let dir = loaded.dir;
         if let Err(error) = loaded.log.close(ctx.now, ctx.disk, ctx.codecs) {
             return self.log_dir_failed(ctx, dir, &alloc::format!("{error}"));
         }
         for ticket in loaded.log.take_tickets() {
-            self.register(dir, ticket, Purpose::Loaded(key.0.clone(), key.1));
+            self.register(dir, ticket, Purpose::Loaded(key.clone()));
         }
     }
 

@@ -1,0 +1,208 @@
+//! Deciding by the metadata which of the logs on the disk are used: strays, duplicates and future logs.
+//!
+//! Follows Kafka's `LogManager.loadLog` and `LogManager.recoverAbandonedFutureLogs`. A log that is not used is renamed to
+//! `-stray` and kept; only one that a future log replaces is deleted.
+
+use alloc::format;
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use wire::Uuid;
+
+use super::super::ReplicaManager;
+use super::{FutureLog, Loaded, Purpose, random_uuid, tell_opened};
+use crate::ctx::Ctx;
+use crate::event::Event;
+use crate::log::{Log, LogError, stray_name};
+use crate::metadata::{MetadataImage, directory};
+
+const NOT_ASSIGNED: &str = "is not of this broker";
+
+impl ReplicaManager {
+    /// Leaves at most one log for each partition. Call it once all logs are loaded and `image` has caught up, before the
+    /// first [`ReplicaManager::on_metadata`]. After an error the broker must not start.
+    pub fn reconcile_logs(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage) -> Result<(), String> {
+        while let Some((topic, partition, _)) = self.storage.loaded.keys().find(|key| key.2 > 0).cloned() {
+            self.choose_copy(ctx, image, &topic, partition)?;
+        }
+        for future in core::mem::take(&mut self.storage.futures) {
+            self.recover_future_log(ctx, image, &future);
+        }
+        Ok(())
+    }
+
+    /// The metadata is complete as of now: logs that it does not give to this broker are put aside.
+    pub fn metadata_caught_up(&mut self, ctx: &mut Ctx<'_>) {
+        while let Some(((topic, partition, _), loaded)) = self.storage.loaded.pop_first() {
+            self.put_aside(ctx, &topic, partition, loaded);
+        }
+    }
+
+    /// The directory id that the metadata has for this broker's replica, if it has a replica of the topic with this id.
+    fn assigned_directory(
+        &self,
+        image: &MetadataImage,
+        topic: &str,
+        topic_id: Option<Uuid>,
+        partition: i32,
+    ) -> Option<Uuid> {
+        let topic = image.topics.topic(topic_id?).filter(|found| *found.name == *topic)?;
+        topic.partitions.get(&partition)?.directory_of(self.node_id)
+    }
+
+    fn is_directory(&self, dir: usize, assigned: Option<Uuid>) -> bool {
+        assigned.is_some_and(|id| !directory::is_reserved(id) && id == self.storage.dirs[dir].id)
+    }
+
+    /// Keeps one of several logs of a partition. Kafka refuses to start with two logs of the same topic id; here that
+    /// happens only if the metadata does not say which of them was in use.
+    fn choose_copy(
+        &mut self,
+        ctx: &mut Ctx<'_>,
+        image: &MetadataImage,
+        topic: &Arc<str>,
+        partition: i32,
+    ) -> Result<(), String> {
+        let all = (topic.clone(), partition, 0)..=(topic.clone(), partition, usize::MAX);
+        let assigned = |copy: &Loaded| self.assigned_directory(image, topic, copy.topic_id, partition);
+        let copies = self.storage.loaded.range(all);
+        let valid: Vec<_> = copies.clone().filter(|(_, copy)| assigned(copy).is_some()).collect();
+        let known: Vec<_> =
+            valid.iter().filter(|(_, copy)| self.is_directory(copy.dir, assigned(copy))).collect();
+        let chosen = match (&valid[..], &known[..]) {
+            ([], _) => None,
+            ([(key, _)], _) | (_, &[(key, _)]) => Some(key.2),
+            ([(_, first), (_, second), ..], _) => {
+                let describe = |log: &Log| format!("{} (log end offset {})", log.dir(), log.log_end_offset());
+                return Err(format!(
+                    "Duplicate log directories for {topic}-{partition} are found in both {} and {}, and the controller \
+                     does not know which one was in use. Remove the outdated one and start the broker again.",
+                    describe(&first.log),
+                    describe(&second.log)
+                ));
+            }
+        };
+        let duplicate = chosen.map(|copy| {
+            let used = &self.storage.loaded[&(topic.clone(), partition, copy)].log;
+            format!("is a duplicate of {}, which the controller knows,", used.dir())
+        });
+        let unused: Vec<_> = (copies.filter(|(key, _)| Some(key.2) != chosen))
+            .map(|(key, copy)| (key.clone(), duplicate.as_deref().filter(|_| assigned(copy).is_some())))
+            .collect();
+        // A rename that fails takes a directory offline, and its logs out of `loaded`.
+        for (key, why) in unused {
+            if let Some(copy) = self.storage.loaded.remove(&key) {
+                copy.log.close_files(ctx.disk);
+                self.rename_to_stray(
+                    ctx,
+                    copy.dir,
+                    copy.log.dir(),
+                    (topic, partition),
+                    why.unwrap_or(NOT_ASSIGNED),
+                );
+            }
+        }
+        if let Some(used) =
+            chosen.and_then(|copy| self.storage.loaded.remove(&(topic.clone(), partition, copy)))
+        {
+            // The partition's latest event may be that of another copy.
+            tell_opened(ctx.out, topic, used.topic_id, partition, &used.log);
+            self.storage.loaded.insert((topic.clone(), partition, 0), used);
+        }
+        Ok(())
+    }
+
+    /// Completes a move between log directories that Kafka had reported to the controller (KAFKA-16082). Kafka would
+    /// resume any other move; this broker cannot, and keeps the current log.
+    fn recover_future_log(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, future: &FutureLog) {
+        let FutureLog { dir, found, .. } = future;
+        let (topic, partition): (Arc<str>, i32) = (Arc::from(&*found.topic), found.partition);
+        let key = (topic.clone(), partition, 0);
+        if let Some(other) = self.storage.loaded.get(&key)
+            && self.assigned_directory(image, &topic, other.topic_id, partition).is_none()
+        {
+            // It may have the name that the future log is about to get.
+            let other = self.storage.loaded.remove(&key).expect("it was just found");
+            self.put_aside(ctx, &topic, partition, other);
+        }
+        if self.storage.dirs[*dir].log_dir.is_none() {
+            return;
+        }
+        let assigned = self.assigned_directory(image, &topic, found.topic_id, partition);
+        let has_moved = self.storage.loaded.get(&key).is_some_and(|current| current.dir == *dir);
+        if has_moved || !self.is_directory(*dir, assigned) {
+            let why = "is left from a move between log directories, which is not resumed,";
+            return self.rename_to_stray(ctx, *dir, &found.path, (&topic, partition), why);
+        }
+        let log = match self.promote(ctx, image, &topic, future) {
+            Ok(log) => log,
+            Err(error) => {
+                // The replica is offline with its assigned directory. The source stays on the disk as it is.
+                if let Some(source) = self.storage.loaded.remove(&key) {
+                    source.log.close_files(ctx.disk);
+                }
+                return self.log_dir_failed(ctx, *dir, &format!("{error}"));
+            }
+        };
+        tell_opened(ctx.out, &topic, found.topic_id, partition, &log);
+        let text = format!(
+            "{} is now {}: an interrupted move between log directories is complete",
+            found.path,
+            log.dir()
+        );
+        ctx.out.event(|| Event::Warning { text });
+        if let Some(source) =
+            self.storage.loaded.insert(key, Loaded { log, topic_id: found.topic_id, dir: *dir })
+        {
+            self.delete_log_in(ctx, source.dir, source.log);
+        }
+    }
+
+    /// Gives a future log the name of the current one, and recovers it.
+    fn promote(
+        &mut self,
+        ctx: &mut Ctx<'_>,
+        image: &MetadataImage,
+        topic: &Arc<str>,
+        future: &FutureLog,
+    ) -> Result<Log, LogError> {
+        let FutureLog { dir, found, state, compaction } = future;
+        let path = format!("{}/{topic}-{}", self.storage.dirs[*dir].path, found.partition);
+        ctx.disk
+            .rename(&found.path, &path)
+            .map_err(|error| LogError::Disk { path: found.path.clone(), error })?;
+        let renamed = ctx.disk.sync_dir(&self.storage.dirs[*dir].path);
+        self.register(*dir, renamed, Purpose::Other);
+        let config = self.topic_settings(ctx.config, image, topic).log.clone();
+        let (mut log, _) = Log::open_with(&path, config, *state, *compaction, ctx.now, ctx.disk, ctx.codecs)?;
+        for ticket in log.take_tickets() {
+            self.register(*dir, ticket, Purpose::Other);
+        }
+        Ok(log)
+    }
+
+    /// Renames a log that does not belong to a replica of this broker. The metadata never asked to delete it.
+    pub(super) fn put_aside(&mut self, ctx: &mut Ctx<'_>, topic: &str, partition: i32, loaded: Loaded) {
+        let why = if loaded.topic_id.is_some() { NOT_ASSIGNED } else { "has no partition.metadata" };
+        loaded.log.close_files(ctx.disk);
+        self.rename_to_stray(ctx, loaded.dir, loaded.log.dir(), (topic, partition), why);
+    }
+
+    fn rename_to_stray(
+        &mut self,
+        ctx: &mut Ctx<'_>,
+        dir: usize,
+        from: &str,
+        (topic, partition): (&str, i32),
+        why: &str,
+    ) {
+        let parent = &self.storage.dirs[dir].path;
+        let to = format!("{parent}/{}", stray_name(topic, partition, random_uuid(ctx)));
+        if let Err(error) = ctx.disk.rename(from, &to) {
+            return self.log_dir_failed(ctx, dir, &format!("{from}: {error}"));
+        }
+        let ticket = ctx.disk.sync_dir(parent);
+        self.register(dir, ticket, Purpose::Other);
+        ctx.out.event(|| Event::Warning { text: format!("{from} {why} and is now {to}") });
+    }
+}
