@@ -62,6 +62,10 @@ mixed *ARGS:
     cargo build
     clients/mixed {{ARGS}}
 
+# Reproduce the bugs of docs/kafka-bugs.md on Apache Kafka: all, or those named, such as A51
+kafka-bugs *ARGS:
+    clients/kafka-bugs {{ARGS}}
+
 # Give a target of fuzz/ new inputs for ten minutes, from those in SEEDS on (needs nightly and `cargo install cargo-fuzz`)
 fuzz TARGET *SEEDS:
     mkdir -p fuzz/corpus/{{TARGET}}

@@ -184,17 +184,18 @@ class Processes(Cluster):
         controllers: int = 1,
         settings: Mapping[str, str] | None = None,
         dynamic: bool = False,
+        brokers: int = BROKERS,
     ) -> None:
         super().__init__(highwater)
         self.processes: dict[int, subprocess.Popen[bytes]] = {}
-        ports = free_ports(controllers + BROKERS)
+        ports = free_ports(controllers + brokers)
         self.ports = dict(enumerate(ports[controllers:], 1))
         self.voters = dict(enumerate(ports[:controllers], 101))
         self.nodes = [*self.voters, *self.ports]
         self.programs = {node: programs(node) for node in self.nodes}
         try:
             for node, port in {**self.voters, **self.ports}.items():
-                own = {"log.dirs": str(self.directory(node)), **(settings or {})}
+                own = {**self.node_settings(node), **(settings or {})}
                 self.file(node).write_text(properties(node, port, self.voters, own, dynamic))
             self.format(dynamic)
             begun = time.monotonic()
@@ -214,6 +215,10 @@ class Processes(Cluster):
     @property
     def pids(self) -> list[int]:
         return [process.pid for process in self.processes.values()]
+
+    def node_settings(self, node: int) -> dict[str, str]:
+        """Returns the settings that differ from node to node. Called once for each node."""
+        return {"log.dirs": str(self.directory(node))}
 
     def format(self, dynamic: bool) -> None:
         formats = {}
@@ -303,8 +308,13 @@ def check(parser: argparse.ArgumentParser, chosen: argparse.Namespace) -> None:
         parser.error(f"{chosen.highwater} is not a program: build it with `cargo build`, or name it with --highwater")
     # It is started in other folders, too.
     chosen.highwater = pathlib.Path(program).resolve()
-    if chosen.kafka_home and not list(chosen.kafka_home.glob("libs/kafka_2.13-*.jar")):
-        parser.error(f"{chosen.kafka_home} is not Apache Kafka's directory: it has no libs/kafka_2.13-VERSION.jar")
+    check_kafka_home(parser, chosen.kafka_home)
+
+
+def check_kafka_home(parser: argparse.ArgumentParser, home: pathlib.Path | None) -> None:
+    """Refuses a directory without Apache Kafka's jars."""
+    if home and not list(home.glob("libs/kafka_2.13-*.jar")):
+        parser.error(f"{home} is not Apache Kafka's directory: it has no libs/kafka_2.13-VERSION.jar")
 
 
 def called(node: int) -> str:

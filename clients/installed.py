@@ -2,6 +2,7 @@
 
 import os
 import pathlib
+import shutil
 import subprocess
 import sys
 
@@ -33,3 +34,16 @@ def go(name: str) -> None:
 
 def node() -> None:
     subprocess.run(["npm", "ci", "--silent", "--no-audit", "--no-fund"], cwd=HERE / "kafkajs", check=True)
+
+
+def kafka() -> pathlib.Path:
+    """Fetches Apache Kafka's jars with Maven, unless that was done before. Returns a directory for --kafka-home."""
+    pom, home = HERE / "apache" / "pom.xml", BUILT / "apache-kafka"
+    # Written last, so that an interrupted download or a changed version is fetched again.
+    fetched = home / "pom.xml"
+    if not fetched.exists() or fetched.read_text() != pom.read_text():
+        shutil.rmtree(home, ignore_errors=True)
+        goal = ["dependency:copy-dependencies", f"-DoutputDirectory={home / 'libs'}"]
+        subprocess.run(["mvn", "--quiet", "--batch-mode", "--file", pom, *goal], check=True, stdout=sys.stderr, timeout=1200)
+        shutil.copyfile(pom, fetched)
+    return home
