@@ -56,7 +56,16 @@ struct Sum {
     silent: u64,
     virtual_seconds: f64,
     findings: Findings,
+    /// Runs with more than [`MANY_PARTITIONS`] replicas on some broker.
+    large: u64,
+    /// Runs in which any exemption was used.
+    exempted: u64,
+    /// Runs by the kind of exemption.
+    exemptions: wire::sorted::SortedMap<String, u64>,
 }
+
+/// A scenario counts as large if a broker has more replicas than this.
+const MANY_PARTITIONS: usize = 256;
 
 /// Draws and runs; stops on ^C with what it has.
 pub fn explore(args: &ExploreArgs) -> u8 {
@@ -144,6 +153,29 @@ impl Sum {
         *self.verdicts.entry(verdict).or_default() += 1;
         self.virtual_seconds += run.line.virtual_seconds;
         self.findings.add(run);
+        self.large += u64::from(run.partitions_per_broker > MANY_PARTITIONS);
+        self.exempted += u64::from(!run.exempt_findings.is_empty() || !run.waived_expectations.is_empty());
+        let findings = run.exempt_findings.iter().map(|kind| format!("finding: {kind}"));
+        let expectations = run.waived_expectations.iter().map(|kind| format!("liveness: {kind}"));
+        for kind in findings.chain(expectations) {
+            *self.exemptions.entry(kind).or_default() += 1;
+        }
+    }
+
+    /// Returns the lines on large scenarios and on exemptions, the most frequent kind first.
+    fn shares(&self) -> String {
+        let share = |count: u64| {
+            format!("{count} of {} ({:.1} %)", self.runs, 100.0 * count as f64 / self.runs.max(1) as f64)
+        };
+        let mut page = String::new();
+        let _ = writeln!(page, "over {MANY_PARTITIONS} partitions on a broker: {}", share(self.large));
+        let _ = writeln!(page, "an exemption was used: {}", share(self.exempted));
+        let mut kinds: Vec<(&String, &u64)> = self.exemptions.iter().collect();
+        kinds.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
+        for (kind, count) in kinds {
+            let _ = writeln!(page, "{count:>7}  {kind}");
+        }
+        page
     }
 
     fn worst(&self) -> Verdict {
@@ -151,7 +183,7 @@ impl Sum {
     }
 
     fn summary(&self, planned: u64, ended: Ended, wall: f64) -> String {
-        let mut page = String::new();
+        let mut page = self.shares();
         let verdicts: Vec<String> =
             self.verdicts.iter().map(|(v, count)| format!("{count} {}", v.word())).collect();
         let silent = match self.silent {
@@ -205,6 +237,9 @@ impl Files {
             "digest": run.line.digest,
             "virtual_seconds": run.line.virtual_seconds,
             "violations": run.line.violations.iter().map(|found| json!({ "name": found.name, "promised": found.promised, "subject": found.subject })).collect::<Vec<_>>(),
+            "partitions_per_broker": run.partitions_per_broker,
+            "exempt_findings": run.exempt_findings.iter().collect::<Vec<_>>(),
+            "waived_expectations": run.waived_expectations.iter().collect::<Vec<_>>(),
             "reproduce": run.cause.as_ref().map(|_| findings::reproduce(seed)),
         });
         writeln!(lines, "{line}").and_then(|()| lines.flush()).map_err(|e| cannot_write(path, &e))

@@ -19,10 +19,10 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde_json::{Value, json};
-use wire::sorted::SortedSet;
+use wire::sorted::{SortedMap, SortedSet};
 
 use super::Drawn;
-use super::excuse::{self, Subject};
+use super::excuse::{self, Excuse, Subject};
 use super::patience::Patience;
 use crate::runner::evaluate::View;
 use crate::runner::play::Player;
@@ -95,6 +95,10 @@ pub struct Ending {
     written: Written,
     /// The last one, with the time at which it began.
     last: Option<(Next, SimTime)>,
+    /// The kinds of exemption ([`Excuse::kind`]) by which an expectation was waived.
+    pub waived: SortedSet<&'static str>,
+    /// The largest number of replicas on one broker at the end of the run, internal topics included.
+    pub partitions_per_broker: usize,
 }
 
 impl Ending {
@@ -108,7 +112,16 @@ impl Ending {
             queue: VecDeque::new(),
             written,
             last: None,
+            waived: SortedSet::new(),
+            partitions_per_broker: 0,
         }
+    }
+
+    /// Returns whether an expectation is to be added, and counts the exemption if it is not.
+    fn applies(&mut self, of: &Subject, look: &Look<'_>) -> bool {
+        let excuse = excuse::beforehand(of, look);
+        self.waived.extend(excuse.and_then(Excuse::kind));
+        excuse.is_none()
     }
 
     fn add(&mut self, step: Value) {
@@ -201,7 +214,7 @@ impl Ending {
         let patience = Patience::of(look.player);
         for client in &look.player.scenario.clients {
             let of = Subject::Producer(client.name.clone());
-            if matches!(client.kind, ClientKind::Producer { .. }) && excuse::beforehand(&of, look).is_none() {
+            if matches!(client.kind, ClientKind::Producer { .. }) && self.applies(&of, look) {
                 let through = json!({ "at_least": "1/s", "over": "1s" });
                 let through = json!({ "client": client.name, "acked_rate": through });
                 self.expect(through, patience.of_producer(client), of);
@@ -209,7 +222,7 @@ impl Ending {
         }
         for group in excuse::groups(look) {
             let of = Subject::Group(group.clone());
-            if excuse::beforehand(&of, look).is_none() {
+            if self.applies(&of, look) {
                 let stable = json!({ "group": group, "state": "Stable" });
                 self.expect(stable, patience.of_group(&group), of);
             }
@@ -232,7 +245,7 @@ impl Ending {
         let patience = Patience::of(look.player);
         for group in excuse::groups(look) {
             let of = Subject::Lag(group.clone());
-            if excuse::beforehand(&of, look).is_none() {
+            if self.applies(&of, look) {
                 let lag = look.group(&group).ok().and_then(|group| group.lag).unwrap_or(0);
                 let read = json!({ "group": group, "lag": { "at_most": excuse::markers(&group, look) } });
                 self.expect(read, patience.of_lag(&group, lag), of);
@@ -242,7 +255,7 @@ impl Ending {
             let of = Subject::Commits(client.name.clone());
             if let ClientKind::Consumer { group: Some(group), topics, .. } = &client.kind
                 && topics.is_empty()
-                && excuse::beforehand(&of, look).is_none()
+                && self.applies(&of, look)
             {
                 self.expect(
                     json!({ "group": group, "committed": { "at_least": 1 } }),
@@ -260,7 +273,7 @@ impl Ending {
         self.add(json!({ "wait": Duration(calm.unwrap_or(AT_A_STRETCH)).to_string() }));
         for group in groups {
             let of = Subject::Calm(group.clone());
-            if excuse::beforehand(&of, look).is_none() {
+            if self.applies(&of, look) {
                 let stable = json!({ "group": group, "state": "Stable" });
                 let step = json!({ "expect": stable, "for": patience.of_rebalance(&group).to_string() });
                 self.queue.push_back(Next { step, of: Some(of), spare: 0 });
@@ -278,6 +291,17 @@ impl Ending {
 }
 
 impl Script for Ending {
+    fn after_run(&mut self, player: &Player, world: &World) {
+        let mut replicas: SortedMap<i32, usize> = SortedMap::new();
+        for broker in player.observer.partitions.values().flat_map(|state| &state.replicas) {
+            *replicas.entry(*broker).or_default() += 1;
+        }
+        self.partitions_per_broker = replicas.values().copied().max().unwrap_or(0);
+        if !player.damaged(&Look { player, world }).is_empty() {
+            self.waived.extend(Excuse::Damaged.kind());
+        }
+    }
+
     fn goes_on(&mut self, player: &mut Player, world: &World) -> bool {
         while self.queue.is_empty() && self.part != Part::Over {
             self.write(&Look { player, world });
@@ -294,7 +318,9 @@ impl Script for Ending {
     /// A step that nobody has to meet is not in the file: there time passes instead.
     fn excuses(&mut self, player: &Player, world: &World) -> bool {
         let Some((Next { step, of: Some(of), spare }, since)) = self.last.take() else { return false };
-        if excuse::of(&of, &Look { player, world }).is_none() {
+        let excuse = excuse::of(&of, &Look { player, world });
+        self.waived.extend(excuse.and_then(Excuse::kind));
+        if excuse.is_none() {
             if spare == 0 {
                 return false;
             }

@@ -72,6 +72,28 @@ pub enum Excuse {
 }
 
 impl Excuse {
+    /// Returns the name under which `explore` counts this exemption, or `None` if there was nothing to expect.
+    pub fn kind(self) -> Option<&'static str> {
+        Some(match self {
+            Excuse::HasEnded
+            | Excuse::NothingToSend
+            | Excuse::NoTopic
+            | Excuse::NoKeys
+            | Excuse::NeverCommits
+            | Excuse::NobodyReads
+            | Excuse::NothingToRead => return None,
+            Excuse::ToldAtTheEnd => "nodes or leaders returned too late for the client checks",
+            Excuse::TooFewReplicas => "fewer replicas than min.insync.replicas",
+            Excuse::NoKeysAnyMore => "messages without keys for a topic that became compacted",
+            Excuse::Damaged => "a partition does not recover without an operator",
+            Excuse::Unreliable => "a rebalance on a network that loses or delays packets",
+            Excuse::Rebootstraps => "Kafka bug A55: a rebalance after a rebootstrap",
+            Excuse::CommitsLost => "committed offsets were lost",
+            Excuse::RebalanceForgotten => "Kafka bug A57: the rebalance of a downgrade is lost",
+            Excuse::AddedUnseen => "Kafka bug A53: a static leader misses new partitions",
+        })
+    }
+
     /// Whether it holds only for who has tried in vain: an error from before may be over.
     pub fn needs_a_try(self) -> bool {
         matches!(

@@ -1,7 +1,7 @@
 //! What went wrong in drawn scenarios, by its cause.
 
 use reports::Verdict;
-use wire::sorted::SortedMap;
+use wire::sorted::{SortedMap, SortedSet};
 
 use super::ending::{Ending, Written};
 use super::{draw, name};
@@ -18,7 +18,16 @@ pub struct Run {
     pub cause: Option<String>,
     /// The file.
     pub text: String,
+    /// The largest number of replicas on one broker; 0 if the run crashed.
+    pub partitions_per_broker: usize,
+    /// Why findings of the checkers were no broken guarantees, by kind.
+    pub exempt_findings: SortedSet<&'static str>,
+    /// Why liveness expectations were waived, by kind.
+    pub waived_expectations: SortedSet<&'static str>,
 }
+
+/// The kind of exemption of a run in which a client got nothing through.
+const SILENT_CLIENT: &str = "a client got nothing through";
 
 /// Draws a scenario and runs it, and writes its end meanwhile.
 pub fn run(seed: u64) -> Result<Run, String> {
@@ -26,8 +35,14 @@ pub fn run(seed: u64) -> Result<Run, String> {
     let options = RunOptions { reproduce: reproduce(seed), ..RunOptions::of_seed(seed) };
     let written = Written::default();
     let ending = Ending::of(&drawn, written.clone());
+    let (mut exempt_findings, mut waived_expectations) = (SortedSet::new(), SortedSet::new());
+    let mut partitions_per_broker = 0;
     let (line, cause) = match runner::run_on(&drawn.scenario, &options, ending) {
-        Ok((outcome, _)) => {
+        Ok((outcome, ending)) => {
+            exempt_findings.extend(outcome.findings.iter().filter_map(|found| Some(found.excuse?.words())));
+            waived_expectations = ending.waived;
+            waived_expectations.extend(outcome.is_silent.then_some(SILENT_CLIENT));
+            partitions_per_broker = ending.partitions_per_broker;
             let tried = Tried { report: outcome.report, waits: outcome.waits };
             // Nobody promised that the settings that were drawn let everybody's messages through.
             let cause = if outcome.is_silent { None } else { cause(&tried) };
@@ -46,7 +61,8 @@ pub fn run(seed: u64) -> Result<Run, String> {
     };
     let steps = drawn.document["steps"].as_array_mut().expect("they were drawn");
     steps.append(&mut written.steps());
-    Ok(Run { line, cause, text: write::text(&drawn.document) })
+    let text = write::text(&drawn.document);
+    Ok(Run { line, cause, text, partitions_per_broker, exempt_findings, waived_expectations })
 }
 
 /// The line that runs what a seed draws.

@@ -5,6 +5,10 @@ use crate::world::{Stage, World};
 
 /// Goes on with a run, step by step.
 pub trait Script: Send + 'static {
+    /// Called before the cluster starts.
+    fn before_run(&mut self, _player: &mut Player) {}
+    /// Called when the run has ended, with or without success.
+    fn after_run(&mut self, _player: &Player, _world: &World) {}
     /// Adds a step or several for a player who has played all there are; whether it did.
     fn goes_on(&mut self, player: &mut Player, world: &World) -> bool;
     /// Whether the run goes on although the last step did not hold.
@@ -30,6 +34,13 @@ pub(super) async fn tell(
     stage: &mut Stage,
     script: &mut impl Script,
 ) -> Result<(), Stop> {
+    script.before_run(player);
+    let ended = play(player, stage, script).await;
+    script.after_run(player, stage.world());
+    ended
+}
+
+async fn play(player: &mut Player, stage: &mut Stage, script: &mut impl Script) -> Result<(), Stop> {
     player.begin(stage).await?;
     loop {
         match player.step(stage).await {
