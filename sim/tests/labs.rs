@@ -6,7 +6,7 @@ use std::sync::Arc;
 use reports::Verdict;
 use sim::runner::play::{Player, Stop};
 use sim::runner::{self, RunOptions, build};
-use sim::scenario::{self, Scenario};
+use sim::scenario::{self, Client, ClientKind, Scenario};
 use sim::world;
 
 fn sheet(name: &str) -> scenario::Sheet {
@@ -23,6 +23,34 @@ fn passes(scenario: &Scenario, seed: u64) {
     let variant = scenario.variant.as_deref().unwrap_or("as it stands");
     let page = reports::terminal::render(&report);
     assert_eq!(report.verdict, Verdict::Pass, "{} ({variant}), seed {seed}:\n{page}", scenario.name);
+    assert_no_burst(scenario, &report);
+}
+
+/// A rate above that of the producers is the burst of a backlog, which does not show that traffic continues.
+fn assert_no_burst(scenario: &Scenario, report: &reports::RunReport) {
+    let rate = |client: &Client| match client.kind {
+        ClientKind::Producer { rate, .. } => rate * client.processes().len() as f64,
+        _ => 0.0,
+    };
+    let offered: f64 = scenario.clients.iter().map(rate).sum();
+    for step in report.steps.iter().filter(|step| step.verb == "expect") {
+        let Some((_, rest)) = step.detail.split_once(" rate ") else { continue };
+        let measured: f64 = rest.split_once("/s").unwrap().0.parse().unwrap();
+        assert!(measured <= 1.1 * offered, "{}, line {}: {}", scenario.name, step.line, step.detail);
+    }
+}
+
+#[test]
+fn course_exercises_expect_steady_traffic() {
+    for scenario in all_of("course") {
+        let has_rate = |step: &scenario::Step| match &step.verb {
+            scenario::Verb::Expect(expect) => expect.fields.iter().any(|(field, _)| field.ends_with("_rate")),
+            _ => false,
+        };
+        if scenario.steps.iter().any(has_rate) {
+            passes(&scenario, 1);
+        }
+    }
 }
 
 /// The scenarios of a folder, all their variants.
@@ -86,6 +114,8 @@ fn a_kill_takes_nine_seconds_and_a_stop_less_than_one() {
             runner::run(&sheet("kill-broker-1").variant(None).unwrap(), &options(seed)).unwrap().report;
         let failover = seconds_from(&killed, "kill broker-1", "purchases-0: leader 1 -> 2");
         assert!((8.5..=10.5).contains(&failover), "seed {seed}: {failover} s");
+        let on_two_replicas = seconds_from(&killed, "purchases-0: leader 1 -> 2", "start broker-1");
+        assert!(on_two_replicas >= 8.0, "seed {seed}: {on_two_replicas} s");
         let stopped =
             runner::run(&sheet("stop-broker-1").variant(None).unwrap(), &options(seed)).unwrap().report;
         let handover = seconds_from(&stopped, "stop broker-1", "purchases-0: leader 1 -> 2");

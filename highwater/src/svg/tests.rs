@@ -36,7 +36,7 @@ fn a_killed_leader_leaves_the_isr() {
         why.contains("no partition orders-0") && why.contains("purchases-0, purchases-1 and purchases-2"),
         "{why}"
     );
-    assert!(picture_of("kill-broker-1", None, Some("2h")).unwrap_err().contains("the run ended at 20."));
+    assert!(picture_of("kill-broker-1", None, Some("2h")).unwrap_err().contains("the run ended at 28."));
 }
 
 #[test]

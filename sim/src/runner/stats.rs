@@ -216,6 +216,10 @@ impl Latencies {
             Some((now, over)) => {
                 let from = now.saturating_sub(over);
                 let within = self.recent.iter().rev().take_while(|alike| alike.at >= from);
+                // An expectation asks after every event, so the maximum must not need a sort.
+                if quantile >= 1.0 {
+                    return within.map(|alike| alike.us).max().map(|us| f64::from(us) / 1e3);
+                }
                 let mut all: Vec<u32> =
                     within.flat_map(|alike| std::iter::repeat_n(alike.us, alike.count as usize)).collect();
                 all.sort_unstable();
