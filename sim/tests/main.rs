@@ -8,6 +8,7 @@ mod faults;
 mod figures;
 mod film;
 mod labs;
+mod liveness_exemptions;
 mod mutants;
 mod nodes;
 mod pinned_digest;

@@ -120,6 +120,11 @@ pub struct TransactionalClient {
 }
 
 impl TransactionalClient {
+    /// Returns the consumer with which it reads.
+    pub fn consumer(&self) -> &Consumer {
+        &self.consumer
+    }
+
     /// A program that waits for [`Input::Start`].
     pub fn new(spec: TransactionalSpec, mut rng: Rng) -> Result<TransactionalClient, ConfigError> {
         let (mut producer_config, mut consumer_config) =

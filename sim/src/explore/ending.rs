@@ -25,6 +25,7 @@ use super::Drawn;
 use super::excuse::{self, Excuse, Subject};
 use super::patience::Patience;
 use crate::runner::evaluate::View;
+use crate::runner::group_history::GroupHistory;
 use crate::runner::play::Player;
 use crate::runner::script::Script;
 use crate::runner::view::Look;
@@ -117,13 +118,6 @@ impl Ending {
         }
     }
 
-    /// Returns whether an expectation is to be added, and counts the exemption if it is not.
-    fn applies(&mut self, of: &Subject, look: &Look<'_>) -> bool {
-        let excuse = excuse::beforehand(of, look);
-        self.waived.extend(excuse.and_then(Excuse::kind));
-        excuse.is_none()
-    }
-
     fn add(&mut self, step: Value) {
         self.queue.push_back(Next { step, of: None, spare: 0 });
     }
@@ -184,6 +178,7 @@ impl Ending {
             return Part::Leaders;
         }
         if looks == LOOKS {
+            self.waived.extend(Excuse::ToldAtTheEnd.kind());
             return Part::Over;
         }
         let has_ended =
@@ -214,7 +209,7 @@ impl Ending {
         let patience = Patience::of(look.player);
         for client in &look.player.scenario.clients {
             let of = Subject::Producer(client.name.clone());
-            if matches!(client.kind, ClientKind::Producer { .. }) && self.applies(&of, look) {
+            if matches!(client.kind, ClientKind::Producer { .. }) && excuse::beforehand(&of, look).is_none() {
                 let through = json!({ "at_least": "1/s", "over": "1s" });
                 let through = json!({ "client": client.name, "acked_rate": through });
                 self.expect(through, patience.of_producer(client), of);
@@ -222,7 +217,7 @@ impl Ending {
         }
         for group in excuse::groups(look) {
             let of = Subject::Group(group.clone());
-            if self.applies(&of, look) {
+            if excuse::beforehand(&of, look).is_none() {
                 let stable = json!({ "group": group, "state": "Stable" });
                 self.expect(stable, patience.of_group(&group), of);
             }
@@ -245,9 +240,9 @@ impl Ending {
         let patience = Patience::of(look.player);
         for group in excuse::groups(look) {
             let of = Subject::Lag(group.clone());
-            if self.applies(&of, look) {
+            if excuse::beforehand(&of, look).is_none() {
                 let lag = look.group(&group).ok().and_then(|group| group.lag).unwrap_or(0);
-                let read = json!({ "group": group, "lag": { "at_most": excuse::markers(&group, look) } });
+                let read = json!({ "group": group, "lag": { "at_most": excuse::allowed_lag(&group, look) } });
                 self.expect(read, patience.of_lag(&group, lag), of);
             }
         }
@@ -255,7 +250,7 @@ impl Ending {
             let of = Subject::Commits(client.name.clone());
             if let ClientKind::Consumer { group: Some(group), topics, .. } = &client.kind
                 && topics.is_empty()
-                && self.applies(&of, look)
+                && excuse::beforehand(&of, look).is_none()
             {
                 self.expect(
                     json!({ "group": group, "committed": { "at_least": 1 } }),
@@ -273,7 +268,7 @@ impl Ending {
         self.add(json!({ "wait": Duration(calm.unwrap_or(AT_A_STRETCH)).to_string() }));
         for group in groups {
             let of = Subject::Calm(group.clone());
-            if self.applies(&of, look) {
+            if excuse::beforehand(&of, look).is_none() {
                 let stable = json!({ "group": group, "state": "Stable" });
                 let step = json!({ "expect": stable, "for": patience.of_rebalance(&group).to_string() });
                 self.queue.push_back(Next { step, of: Some(of), spare: 0 });
@@ -290,7 +285,21 @@ impl Ending {
     }
 }
 
+/// Returns whether all partitions without a leader need an unclean election.
+fn only_damaged_lack_leaders(look: &Look<'_>) -> bool {
+    let damage = look.player.damage(look);
+    look.player
+        .observer
+        .partitions
+        .iter()
+        .all(|(key, state)| state.leader >= 0 || damage.leaderless.contains(key))
+}
+
 impl Script for Ending {
+    fn before_run(&mut self, player: &mut Player) {
+        player.observer.group_history = Some(Box::new(GroupHistory::of(&player.scenario)));
+    }
+
     fn after_run(&mut self, player: &Player, world: &World) {
         let mut replicas: SortedMap<i32, usize> = SortedMap::new();
         for broker in player.observer.partitions.values().flat_map(|state| &state.replicas) {
@@ -318,8 +327,14 @@ impl Script for Ending {
     /// A step that nobody has to meet is not in the file: there time passes instead.
     fn excuses(&mut self, player: &Player, world: &World) -> bool {
         let Some((Next { step, of: Some(of), spare }, since)) = self.last.take() else { return false };
-        let excuse = excuse::of(&of, &Look { player, world });
-        self.waived.extend(excuse.and_then(Excuse::kind));
+        let look = Look { player, world };
+        // Clients that do not depend on a damaged partition are still checked.
+        let only_damage =
+            of == Subject::Cluster && self.part == Part::Lively && only_damaged_lack_leaders(&look);
+        let excuse = if only_damage { Some(Excuse::Damaged) } else { excuse::of(&of, &look) };
+        // While nodes are being restarted, a failed step waives nothing: they are checked again.
+        let restarts = matches!(self.part, Part::Nodes { looks } if looks > 0);
+        self.waived.extend(excuse.filter(|_| !restarts).and_then(Excuse::kind));
         if excuse.is_none() {
             if spare == 0 {
                 return false;
@@ -327,7 +342,7 @@ impl Script for Ending {
             self.queue.push_front(Next::expecting(&step["expect"], Duration(spare), of));
         } else if of == Subject::Cluster {
             self.queue.clear();
-            if !matches!(self.part, Part::Nodes { .. }) {
+            if !restarts && !only_damage {
                 self.part = Part::Over;
             }
         }

@@ -1,12 +1,19 @@
-//! Who need not get on, though everything is healed: those to whom nobody promised it.
+//! Exemptions from the liveness that `explore` expects once all faults are healed.
+//!
+//! An exemption applies to one client, group or partition, and needs evidence from the run for that one. For a known bug
+//! of Kafka the evidence is the bug's sequence of events ([`GroupHistory`]), and for lost data it is [`Damage`]. A
+//! configuration in which a bug could happen is never enough.
 
-use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC};
+mod lag;
+
+use broker_core::coordinator::GROUP_TOPIC;
 use wire::sorted::SortedSet;
 
+pub use self::lag::allowed_lag;
 use super::patience::{joins, of_client};
-use crate::checkers::Checker;
-use crate::checkers::judge::Finding;
+use crate::runner::damage::Damage;
 use crate::runner::evaluate::View;
+use crate::runner::group_history::GroupHistory;
 use crate::runner::view::Look;
 use crate::scenario::{Client, ClientKind, Commit};
 use crate::world::ProcState;
@@ -43,7 +50,8 @@ pub enum Excuse {
     NothingToSend,
     /// Somebody deleted the topic, or nobody ever made it.
     NoTopic,
-    /// Every replica is in sync, and they are fewer than `min.insync.replicas`.
+    /// Never returned: Kafka limits `min.insync.replicas` to the number of replicas (`Partition.effectiveMinIsr`), so a
+    /// complete ISR accepts every write.
     TooFewReplicas,
     /// The topic is compacted, and its messages have no keys.
     NoKeys,
@@ -69,6 +77,8 @@ pub enum Excuse {
     NobodyReads,
     /// Behind the committed offset there are only markers and what was aborted.
     NothingToRead,
+    /// Its topic was deleted and created again, and the new log has not reached the consumer's old position.
+    TopicReplaced,
 }
 
 impl Excuse {
@@ -88,18 +98,16 @@ impl Excuse {
             Excuse::Damaged => "a partition does not recover without an operator",
             Excuse::Unreliable => "a rebalance on a network that loses or delays packets",
             Excuse::Rebootstraps => "Kafka bug A55: a rebalance after a rebootstrap",
+            Excuse::TopicReplaced => "a consumer is ahead of a topic that was created again",
             Excuse::CommitsLost => "committed offsets were lost",
             Excuse::RebalanceForgotten => "Kafka bug A57: the rebalance of a downgrade is lost",
             Excuse::AddedUnseen => "Kafka bug A53: a static leader misses new partitions",
         })
     }
 
-    /// Whether it holds only for who has tried in vain: an error from before may be over.
+    /// Returns whether it applies only after the expectation has failed. Every real exemption does.
     pub fn needs_a_try(self) -> bool {
-        matches!(
-            self,
-            Excuse::TooFewReplicas | Excuse::NoKeysAnyMore | Excuse::AddedUnseen | Excuse::CommitsLost
-        )
+        self.kind().is_some()
     }
 }
 
@@ -121,7 +129,7 @@ pub fn of(subject: &Subject, look: &Look<'_>) -> Option<Excuse> {
         }
         Subject::Group(group) => of_group(group, look),
         Subject::Calm(group) => of_group(group, look).or_else(|| of_calm(group, look)),
-        Subject::Lag(group) => of_group(group, look).or_else(|| of_lag(group, look)),
+        Subject::Lag(group) => of_group(group, look).or_else(|| lag::of(group, look)),
     }
 }
 
@@ -163,37 +171,68 @@ fn of_producer(client: &Client, look: &Look<'_>) -> Option<Excuse> {
         return Some(Excuse::NoTopic);
     }
     if *keys == 0 && is_compacted(topic, look) {
-        return Some(Excuse::NoKeys);
+        let declared = look.player.scenario.topics.iter().find(|declared| declared.name == *topic);
+        let policy = declared.and_then(|declared| declared.config.get("cleanup.policy"));
+        let policy = policy.or(look.player.scenario.cluster.config.get("log.cleanup.policy"));
+        let from_the_start = policy.is_some_and(|policy| policy.contains("compact"));
+        return Some(if from_the_start { Excuse::NoKeys } else { Excuse::NoKeysAnyMore });
     }
-    let error = look.client(&client.name).and_then(|stats| stats.last_error);
-    let complete =
-        |at: &i32| look.partition(topic, *at).is_some_and(|state| state.isr.len() == state.replicas.len());
-    if error == Some("NOT_ENOUGH_REPLICAS") && partitions.iter().any(complete) {
-        return Some(Excuse::TooFewReplicas);
-    }
-    if error == Some("INVALID_RECORD") && *keys == 0 {
-        return Some(Excuse::NoKeysAnyMore);
-    }
-    is_damaged(look, [topic.as_str()]).then_some(Excuse::Damaged)
+    blocks_writes(&look.player.damage(look), topic, look).then_some(Excuse::Damaged)
 }
 
 fn of_committer(client: &Client, look: &Look<'_>) -> Option<Excuse> {
-    let ClientKind::Consumer { partitions, commit, .. } = &client.kind else { return None };
-    let topics = || partitions.iter().map(|(topic, _)| topic.as_str());
-    let is_empty = |(topic, at): &(String, i32)| is_partition_read(topic, *at, &Default::default(), look);
+    let ClientKind::Consumer { partitions, commit, group, .. } = &client.kind else { return None };
     if !is_alive(look, client) {
-        Some(Excuse::HasEnded)
-    } else if never_commits(client, *commit) {
-        Some(Excuse::NeverCommits)
-    } else if topics()
-        .any(|topic| look.partitions(topic).is_empty() || look.player.observer.judge.was_deleted(topic))
-    {
-        Some(Excuse::NoTopic)
-    } else if partitions.iter().all(is_empty) {
-        Some(Excuse::NothingToRead)
-    } else {
-        is_damaged(look, topics().chain([GROUP_TOPIC])).then_some(Excuse::Damaged)
+        return Some(Excuse::HasEnded);
     }
+    if never_commits(client, *commit) {
+        return Some(Excuse::NeverCommits);
+    }
+    let damage = look.player.damage(look);
+    let offsets = group.as_ref().and_then(|group| look.player.coordinator_partition(GROUP_TOPIC, group));
+    // One commit meets the expectation, so each partition needs a reason.
+    let of_partition = |key: &(String, i32)| {
+        let (topic, index) = (key.0.as_str(), key.1);
+        let end = look.leader_log(topic, index).map_or(i64::MAX, |(_, high_watermark)| high_watermark);
+        let is_ahead = || client.processes().iter().all(|name| look.position(name, topic, index) >= end);
+        let lost = |offsets: &(String, i32)| {
+            let acknowledged = history(look)?
+                .acknowledged_commit(group.as_ref()?, &client::TopicPartition::new(topic, index));
+            acknowledged.filter(|_| look.player.lost_records(offsets) && is_ahead())
+        };
+        if look.partition(topic, index).is_none() {
+            Some(Excuse::NoTopic)
+        } else if lag::is_read(topic, index, None, look) {
+            Some(Excuse::NothingToRead)
+        } else if look.player.observer.judge.was_deleted(topic) && is_ahead() {
+            Some(Excuse::TopicReplaced)
+        } else if damage.blocks_reads(key) || offsets.as_ref().is_some_and(|key| damage.blocks_reads(key)) {
+            Some(Excuse::Damaged)
+        } else {
+            offsets.as_ref().and_then(lost).map(|_| Excuse::CommitsLost)
+        }
+    };
+    for_all(partitions.iter().map(of_partition))
+}
+
+/// Combines the reasons of several partitions: `None` if one has none, otherwise a real exemption if there is one.
+fn for_all(reasons: impl Iterator<Item = Option<Excuse>>) -> Option<Excuse> {
+    let reasons: Vec<Excuse> = reasons.collect::<Option<_>>()?;
+    Some(
+        reasons
+            .into_iter()
+            .max_by_key(|reason| (reason.needs_a_try(), *reason != Excuse::NothingToRead))
+            .unwrap_or(Excuse::NothingToRead),
+    )
+}
+
+fn history<'a>(look: &Look<'a>) -> Option<&'a GroupHistory> {
+    look.player.observer.group_history.as_deref()
+}
+
+/// Returns whether some partition of a topic cannot be written to: its batches fill the producer's buffer.
+fn blocks_writes(damage: &Damage, topic: &str, look: &Look<'_>) -> bool {
+    look.partitions(topic).into_iter().any(|index| damage.blocks_writes(&(topic.to_owned(), index)))
 }
 
 fn never_commits(client: &Client, commit: Commit) -> bool {
@@ -205,109 +244,34 @@ fn of_group(group: &str, look: &Look<'_>) -> Option<Excuse> {
     if !groups(look).contains(group) {
         return Some(Excuse::HasEnded);
     }
-    is_damaged(look, [GROUP_TOPIC]).then_some(Excuse::Damaged)
+    let offsets = look.player.coordinator_partition(GROUP_TOPIC, group)?;
+    look.player.damage(look).blocks_writes(&offsets).then_some(Excuse::Damaged)
 }
 
 fn of_calm(group: &str, look: &Look<'_>) -> Option<Excuse> {
     let scenario = &look.player.scenario;
-    if scenario.cluster.network.loss.is_some() || scenario.cluster.network.tail.is_some() {
+    let cause = history(look)?.rebalance_cause(group, look.world.now());
+    let is_unreliable = scenario.cluster.network.loss.is_some() || scenario.cluster.network.tail.is_some();
+    if is_unreliable && (cause.timed_out || cause.leader_rebootstrapped) {
         return Some(Excuse::Unreliable);
     }
+    // On a reliable network, only an idle connection to the only broker explains the rebootstrap itself.
     let idles = |client: &Client| {
-        of_client(client, "connections.max.idle.ms") <= of_client(client, "metadata.max.age.ms")
+        joins(client, group)
+            && of_client(client, "connections.max.idle.ms") <= of_client(client, "metadata.max.age.ms")
     };
-    let forgets = |client: &Client| joins(client, group) && is_classic(client) && idles(client);
-    (scenario.cluster.brokers().len() == 1 && scenario.clients.iter().any(forgets))
-        .then_some(Excuse::Rebootstraps)
+    (cause.leader_rebootstrapped
+        && scenario.cluster.brokers().len() == 1
+        && scenario.clients.iter().any(idles))
+    .then_some(Excuse::Rebootstraps)
 }
 
-fn is_classic(client: &Client) -> bool {
-    client.config.get("group.protocol").is_none_or(|protocol| protocol != "consumer")
-}
-
-fn of_lag(group: &str, look: &Look<'_>) -> Option<Excuse> {
-    let members: Vec<&Client> = look.player.scenario.clients.iter().filter(|c| joins(c, group)).collect();
-    let (mut read, mut touched) = (SortedSet::new(), vec![TRANSACTION_TOPIC]);
-    for client in members.into_iter().filter(|client| is_alive(look, client)) {
-        match &client.kind {
-            ClientKind::Consumer { topics, commit, .. } => {
-                if never_commits(client, *commit) {
-                    return Some(Excuse::NeverCommits);
-                }
-                read.extend(topics.iter().map(String::as_str));
-            }
-            ClientKind::Transactional { from, to, .. } => {
-                if look.partitions(to).is_empty() {
-                    return Some(Excuse::NoTopic);
-                }
-                if is_compacted(to, look) && is_keyless(from, look) {
-                    return Some(Excuse::NoKeys);
-                }
-                read.insert(from.as_str());
-                touched.push(to);
-            }
-            _ => {}
-        }
-    }
-    let known = look.group(group).ok()?;
-    let committed = known.committed.keys().filter_map(|at| at.rsplit_once('-')).map(|(topic, _)| topic);
-    let all = look.player.scenario.topics_of_group(group);
-    let mut all = all.iter().map(String::as_str).chain(committed).filter(|t| !look.partitions(t).is_empty());
-    if all.any(|topic| !read.contains(topic)) {
-        return Some(Excuse::NobodyReads);
-    }
-    let is_read = read.iter().all(|topic| is_read(topic, &known.committed, look));
-    if is_read {
-        return Some(Excuse::NothingToRead);
-    }
-    if is_damaged(look, read.iter().copied().chain(touched)) {
-        return Some(Excuse::Damaged);
-    }
-    if known.state == "Stable" && was_to_rebalance_as_classic(group, look) {
-        return Some(Excuse::RebalanceForgotten);
-    }
-    if are_commits_lost(look) {
-        return Some(Excuse::CommitsLost);
-    }
-    let unseen = |topic: &&str| all_but_added_is_read(topic, &known.committed, look);
-    (has_static_member(group, look) && read.iter().all(unseen)).then_some(Excuse::AddedUnseen)
-}
-
-/// Whether a group with members of the newer protocol was last heard of preparing a classic rebalance.
-fn was_to_rebalance_as_classic(group: &str, look: &Look<'_>) -> bool {
-    look.player.observer.rebalancing.contains(group)
-        && look.player.scenario.clients.iter().any(|client| joins(client, group) && !is_classic(client))
-}
-
-fn are_commits_lost(look: &Look<'_>) -> bool {
-    let mut excused = look.player.observer.judge.findings.iter().filter(|finding| finding.excuse.is_some());
-    excused.any(|f| {
-        f.breach.checker == Checker::NoCommittedRecordLost && f.breach.subject.topic() == Some(GROUP_TOPIC)
-    })
-}
-
-/// Whether a member with a place of its own assigns the partitions: with the newer protocol the coordinator does.
-fn has_static_member(group: &str, look: &Look<'_>) -> bool {
-    let is_static = |client: &Client| client.config.contains_key("group.instance.id") && is_classic(client);
-    look.player.scenario.clients.iter().any(|client| joins(client, group) && is_static(client))
-}
-
-/// Whether a group has read those partitions of a topic that were there at the start.
-fn all_but_added_is_read(
-    name: &str,
-    committed: &wire::sorted::SortedMap<String, i64>,
-    look: &Look<'_>,
-) -> bool {
-    let own = look.player.scenario.topics.iter().find(|topic| topic.name == name);
-    let was_there = |partition: &i32| own.is_none_or(|topic| *partition < topic.partitions);
-    look.partitions(name).into_iter().filter(was_there).all(|p| is_partition_read(name, p, committed, look))
-}
-
-fn is_compacted(name: &str, look: &Look<'_>) -> bool {
-    let scenario = &look.player.scenario;
-    let own = scenario.topics.iter().find(|topic| topic.name == name);
-    let own = own.and_then(|topic| topic.config.get("cleanup.policy"));
-    own.or(scenario.cluster.config.get("log.cleanup.policy")).is_some_and(|policy| policy.contains("compact"))
+/// Returns whether a topic is compacted now, whatever the scenario declared.
+fn is_compacted(topic: &str, look: &Look<'_>) -> bool {
+    look.partitions(topic)
+        .into_iter()
+        .find_map(|index| look.log(topic, index))
+        .is_some_and(|log| log.config().compact)
 }
 
 /// Whether a producer writes messages without keys to a topic, or to one whose records are copied on to it.
@@ -341,33 +305,4 @@ pub fn markers(group: &str, look: &Look<'_>) -> usize {
     };
     let topics = look.player.scenario.topics_of_group(group);
     topics.iter().map(|topic| look.partitions(topic).len() * into(topic)).sum()
-}
-
-/// Whether nothing that was committed lies behind a group's offsets of a topic.
-fn is_read(topic: &str, committed: &wire::sorted::SortedMap<String, i64>, look: &Look<'_>) -> bool {
-    look.partitions(topic).into_iter().all(|partition| is_partition_read(topic, partition, committed, look))
-}
-
-fn is_partition_read(
-    topic: &str,
-    partition: i32,
-    committed: &wire::sorted::SortedMap<String, i64>,
-    look: &Look<'_>,
-) -> bool {
-    let Some(content) = look.content(topic, partition) else { return false };
-    let from = committed.get(&format!("{topic}-{partition}")).copied().unwrap_or(content.start);
-    content.complete && content.offsets(true).last().is_none_or(|last| *last < from)
-}
-
-/// Whether something of these topics, or of the metadata, is lost that was not promised.
-fn is_damaged<'a>(look: &Look<'_>, topics: impl IntoIterator<Item = &'a str>) -> bool {
-    // Brokers that had what the controllers lost end by themselves.
-    let findings = &look.player.observer.judge.findings;
-    let of_metadata =
-        |f: &Finding| f.breach.checker == Checker::CommittedMetadataNeverLost && f.excuse.is_some();
-    if findings.iter().any(of_metadata) {
-        return true;
-    }
-    let damaged = look.player.damaged(look);
-    topics.into_iter().any(|topic| damaged.iter().any(|(known, _)| known == topic))
 }

@@ -7,15 +7,15 @@
 //! A node may end by itself, as one does that cannot register in time. Whoever looks after Kafka's nodes starts them again,
 //! and so does `Player::come_to_rest`.
 
-use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC};
+use broker_core::coordinator::GROUP_TOPIC;
 use broker_core::event::PartitionState;
 use wire::drive::Nanos;
 use wire::sorted::SortedSet;
 
+use super::damage::PartitionKey;
 use super::evaluate::View;
 use super::play::{Player, Stop};
 use super::view::Look;
-use crate::checkers::{Checker, Subject};
 use crate::scenario::{Client, ClientKind};
 use crate::world::{ProcId, ProcState, SimTime, Stage, World};
 
@@ -29,20 +29,24 @@ const START_AGAIN: u64 = 1_000_000_000;
 /// Something that the cluster waits for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Reason {
-    /// The partition that it is about, if it is about one.
-    on: Option<(String, i32)>,
+    on: Awaited,
     /// In words.
     text: String,
 }
 
-impl Reason {
-    fn of(text: String) -> Reason {
-        Reason { on: None, text }
-    }
-
-    fn on(topic: &str, partition: i32, text: String) -> Reason {
-        Reason { on: Some((topic.to_owned(), partition)), text }
-    }
+/// What a [`Reason`] is about.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Awaited {
+    /// A node or the quorum.
+    Node,
+    /// A leader or a complete ISR.
+    Partition(PartitionKey),
+    /// The end of a producer id's transaction.
+    Transaction(PartitionKey, i64),
+    /// A stable group.
+    Group(String),
+    /// A consumer's position, with the group that the consumer has.
+    Position(PartitionKey, Option<String>),
 }
 
 /// What the cluster waits for; empty if it is at rest.
@@ -157,42 +161,24 @@ impl Player {
         until.map(|until| until.0.saturating_sub(world.now().0)).max().unwrap_or(0)
     }
 
-    /// Whether all that the cluster waits for is past mending, and was not promised: partitions of which every replica
-    /// has lost something, and transactions whose end was lost. Only a person can go on from there.
+    /// Returns whether [`Player::damage`] explains each thing that the cluster waits for.
     pub(super) fn is_damaged_only(&self, world: &World) -> bool {
         let look = Look { player: self, world };
-        let damaged = self.damaged(&look);
-        let lost = |internal: &str| damaged.iter().any(|(topic, _)| topic == internal);
-        let (no_groups, no_transactions) = (lost(GROUP_TOPIC), lost(TRANSACTION_TOPIC));
-        !damaged.is_empty()
-            && reasons(&look, usize::MAX).iter().all(|reason| match &reason.on {
-                Some(at) => damaged.contains(at) || no_groups || no_transactions,
-                None => no_groups,
-            })
-    }
-
-    /// Partitions that lost what was not promised, those whose ELR somebody cleared while they had no leader, and those
-    /// with a transaction that nobody can end any more.
-    pub fn damaged(&self, look: &Look<'_>) -> SortedSet<(String, i32)> {
-        let judge = &self.observer.judge;
-        let gone = self.observer.partitions.iter().filter(|(at, state)| {
-            let nobody = state.leader < 0 && state.isr.is_empty() && state.elr.is_empty();
-            nobody && (self.observer.stranded.contains(*at) || judge.promise.data_loss(Some(&at.0)).is_some())
-        });
-        let mut damaged: SortedSet<(String, i32)> = gone.map(|(at, _)| at.clone()).collect();
-        let mut judged = judge.clone();
-        judged.hanging(look.world.now(), &self.hanging(look.world));
-        let hanging = judged.findings.iter().filter(|f| f.breach.checker == Checker::HangingTransaction);
-        damaged.extend(hanging.filter(|f| f.excuse.is_some()).filter_map(|f| match &f.breach.subject {
-            Subject::Partition(topic, partition) => Some((topic.clone(), *partition)),
-            _ => None,
-        }));
-        // What a coordinator lost of its log it cannot end: leaders know a later epoch of the producer and refuse it.
-        if judge.promise.data_loss(Some(TRANSACTION_TOPIC)).is_some() {
-            let open = |at: &&(String, i32)| look.open_transactions(&at.0, at.1).unwrap_or(false);
-            damaged.extend(self.observer.partitions.keys().filter(open).cloned());
-        }
-        damaged
+        let damage = self.damage(&look);
+        let offsets = |group: &str| self.coordinator_partition(GROUP_TOPIC, group);
+        let is_explained = |reason: &Reason| match &reason.on {
+            Awaited::Node => false,
+            Awaited::Partition(key) => damage.leaderless.contains(key),
+            Awaited::Transaction(key, producer) => damage.transactions.contains(&(key.clone(), *producer)),
+            Awaited::Group(group) => offsets(group).is_some_and(|key| damage.leaderless.contains(&key)),
+            // A consumer cannot fetch its group's offsets while a transaction on them is open.
+            Awaited::Position(key, group) => {
+                let offsets = group.as_deref().and_then(offsets);
+                damage.blocks_reads(key) || offsets.is_some_and(|key| damage.blocks_reads(&key))
+            }
+        };
+        !(damage.leaderless.is_empty() && damage.transactions.is_empty())
+            && reasons(&look, usize::MAX).iter().all(is_explained)
     }
 }
 
@@ -215,7 +201,7 @@ fn nodes(look: &Look<'_>, limit: usize, found: &mut Vec<Reason>) {
     for node in &look.player.scenario.cluster.nodes {
         let state = look.node_state(&node.name);
         if state != "running" {
-            found.push(Reason::of(format!("{} is {state}", node.name)));
+            found.push(Reason { on: Awaited::Node, text: format!("{} is {state}", node.name) });
         }
         if found.len() >= limit {
             return;
@@ -230,7 +216,7 @@ fn quorum(look: &Look<'_>, _: usize, found: &mut Vec<Reason>) {
         let states: Vec<String> =
             controllers.map(|n| format!("{} is {}", n.name, look.node_state(&n.name))).collect();
         let text = format!("the quorum has no leader in epoch {}: {}", view.epoch, states.join(", "));
-        found.push(Reason::of(text));
+        found.push(Reason { on: Awaited::Node, text });
     }
 }
 
@@ -266,7 +252,7 @@ fn partitions(look: &Look<'_>, limit: usize, found: &mut Vec<Reason>) {
             let high = look.leader_log(topic, *number).map(|(_, high)| high);
             let who = |id: i32| member(look, id, topic, *number);
             let text = partition(&format!("{topic}-{number}"), state, high, &who);
-            found.push(Reason::on(topic, *number, text));
+            found.push(Reason { on: Awaited::Partition((topic.clone(), *number)), text });
             if found.len() >= limit {
                 return;
             }
@@ -326,7 +312,7 @@ fn transactions(look: &Look<'_>, limit: usize, found: &mut Vec<Reason>) {
             let text = format!(
                 "{topic}-{partition} waits for the end of the transaction that producer id {producer} began at offset {since}"
             );
-            found.push(Reason::on(topic, *partition, text));
+            found.push(Reason { on: Awaited::Transaction((topic.clone(), *partition), producer), text });
         }
         if found.len() >= limit {
             return;
@@ -357,11 +343,12 @@ fn groups(look: &Look<'_>, limit: usize, found: &mut Vec<Reason>) {
         if running(look, client).next().is_none() || !known.insert(group) || found.len() >= limit {
             continue;
         }
-        match look.group_state(group) {
-            Some(state) if state == "Stable" => {}
-            Some(state) => found.push(Reason::of(format!("group {group} is {state}, not Stable"))),
-            None => found.push(Reason::of(format!("group {group} has no coordinator that runs"))),
-        }
+        let text = match look.group_state(group) {
+            Some(state) if state == "Stable" => continue,
+            Some(state) => format!("group {group} is {state}, not Stable"),
+            None => format!("group {group} has no coordinator that runs"),
+        };
+        found.push(Reason { on: Awaited::Group(group.to_owned()), text });
     }
 }
 
@@ -378,20 +365,28 @@ pub(super) fn unread_by(look: &Look<'_>, client: &Client) -> Option<String> {
 }
 
 fn unread_of(look: &Look<'_>, clients: &[Client], limit: usize, found: &mut Vec<Reason>) {
-    let mut lag = |who: &str, topic: &str, partition: i32, at: i64, by: &str| {
+    let mut lag = |who: &str, group: Option<&str>, topic: &str, partition: i32, at: i64, by: &str| {
         let high = look.leader_log(topic, partition).map_or(0, |(_, high)| high);
         if at < high {
             let text = format!("{who} has read {topic}-{partition} up to {at} of {high}{by}");
-            found.push(Reason::on(topic, partition, text));
+            let on = Awaited::Position((topic.to_owned(), partition), group.map(str::to_owned));
+            found.push(Reason { on, text });
         }
         found.len() >= limit
     };
     let mut known = SortedSet::new();
     for client in clients {
-        let ClientKind::Consumer { partitions, .. } = &client.kind else { continue };
+        let ClientKind::Consumer { partitions, group, .. } = &client.kind else { continue };
         for name in running(look, client) {
             for (topic, partition) in partitions {
-                if lag(&name, topic, *partition, look.position(&name, topic, *partition), "") {
+                if lag(
+                    &name,
+                    group.as_deref(),
+                    topic,
+                    *partition,
+                    look.position(&name, topic, *partition),
+                    "",
+                ) {
                     return;
                 }
             }
@@ -407,7 +402,7 @@ fn unread_of(look: &Look<'_>, clients: &[Client], limit: usize, found: &mut Vec<
                 let at = owner.map_or(0, |name| look.position(name, &topic, partition));
                 let by =
                     owner.map_or(", which no member has".to_owned(), |name| format!(", which {name} has"));
-                if lag(&format!("group {group}"), &topic, partition, at, &by) {
+                if lag(&format!("group {group}"), Some(group), &topic, partition, at, &by) {
                     return;
                 }
             }

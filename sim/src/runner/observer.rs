@@ -16,7 +16,9 @@ use client::workload::Names;
 use reports::{TimelineEntry, Tone};
 use wire::sorted::{SortedMap, SortedSet};
 
+use super::damage::DamageEvents;
 use super::export::Export;
+use super::group_history::GroupHistory;
 use super::groups::{Coordinated, Processing};
 use super::logs::Content;
 use super::narrator;
@@ -93,6 +95,10 @@ pub struct Observer {
     pub stranded: SortedSet<(String, i32)>,
     /// The groups of which a coordinator told last that they prepare a rebalance.
     pub rebalancing: SortedSet<String>,
+    /// The events after which a partition or a transaction may not recover by itself.
+    pub(super) damage: DamageEvents,
+    /// Recorded only if a script sets it.
+    pub group_history: Option<Box<GroupHistory>>,
     /// The clients and their processes, by name.
     clients: Vec<ClientView>,
     /// What each process wrote.
@@ -164,6 +170,8 @@ impl Observer {
             partitions: SortedMap::new(),
             stranded: SortedSet::new(),
             rebalancing: SortedSet::new(),
+            damage: DamageEvents::default(),
+            group_history: None,
             partition_changes: 0,
             clients: clients.collect(),
             consoles: SortedMap::new(),
@@ -370,6 +378,16 @@ impl Observer {
         }
         if let (Some(witness), What::Client(event)) = (&mut self.witness, what) {
             witness.hear(*at, proc, matches!(role, Role::Other), event);
+        }
+        if let Some(history) = &mut self.group_history {
+            history.record(world, happened, &name, &self.partitions);
+        }
+        if let (
+            What::Proc(ProcEvent::Wiped | ProcEvent::Restored { .. }) | What::BitFlipped(_),
+            Role::Node(id),
+        ) = (what, role)
+        {
+            self.damage.disk_lost(id, &self.partitions);
         }
         match (what, role) {
             (What::Node(event), Role::Node(id)) => match world {

@@ -34,6 +34,12 @@ impl Look<'_> {
         Some(self.replica(broker, topic, partition)?.1.log?.log_end_offset())
     }
 
+    /// Returns the log of a partition's leader, if that broker runs.
+    pub(crate) fn log(&self, topic: &str, partition: i32) -> Option<&broker_core::log::Log> {
+        let leader = self.player.observer.partitions.get(&(topic.to_owned(), partition))?.leader;
+        self.replica(leader, topic, partition)?.1.log
+    }
+
     /// The state of a group, if its coordinator runs.
     pub fn group_state(&self, group: &str) -> Option<String> {
         self.coordinated(group).map(|known| known.state.to_owned())
@@ -236,7 +242,7 @@ impl View for Look<'_> {
 
 impl Look<'_> {
     /// A group as the broker knows it that coordinates it in the highest epoch.
-    fn coordinated(&self, group: &str) -> Option<GroupView> {
+    pub(crate) fn coordinated(&self, group: &str) -> Option<GroupView> {
         let nodes = self.player.observer.nodes.values().filter_map(|proc| self.world.node(*proc));
         nodes.filter_map(|node| node.group(group)).max_by_key(|(epoch, _)| *epoch).map(|(_, view)| view)
     }

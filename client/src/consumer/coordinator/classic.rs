@@ -93,6 +93,8 @@ pub(in crate::consumer) struct Classic {
     pub join_at: Instant,
     pub leading: Option<Leading>,
     pub is_leader: bool,
+    /// The last JoinGroup response that made it the leader had `skipAssignment`.
+    pub skipped_assignment: bool,
     /// The subscription with which it joined.
     pub joined_topics: Option<Arc<SortedSet<Arc<str>>>>,
     /// All topics of the group, if it leads.
@@ -127,6 +129,7 @@ impl Classic {
             join_at: Instant(0),
             leading: None,
             is_leader: false,
+            skipped_assignment: false,
             joined_topics: None,
             group_topics: SortedSet::new(),
             assignment_snapshot: None,

@@ -20,7 +20,9 @@ impl Observer {
         match event {
             Event::PartitionChanged { partition, after, reason, .. } => {
                 let key = (partition.topic.to_string(), partition.partition);
-                self.judge.changed(at, partition, self.partitions.get(&key), after);
+                let before = self.partitions.get(&key);
+                self.damage.partition_changed(&key, before, after);
+                self.judge.changed(at, partition, before, after);
                 self.partition_changes += 1;
                 if after.leader >= 0 {
                     self.stranded.remove(&key);
@@ -41,6 +43,9 @@ impl Observer {
             Event::GroupStateChanged { group, .. } => {
                 self.rebalancing.remove(&**group);
             }
+            Event::TransactionStateChanged { transactional_id, producer_id, .. } => {
+                self.damage.transaction_changed(*producer_id, transactional_id);
+            }
             Event::CoordinatorLoaded { partition, .. } => self.coordinator_moved(at, name, partition),
             _ => {}
         }
@@ -54,6 +59,10 @@ impl Observer {
     /// A topic was deleted. There may be another one of its name already.
     pub(super) fn topic_gone(&mut self, topic: &str) {
         self.partitions.retain(|(t, _), _| t != topic);
+        self.stranded.retain(|(t, _)| t != topic);
+        if let Some(history) = &mut self.group_history {
+            history.topic_deleted(topic);
+        }
         let judge = &self.judge;
         self.processing.topic_deleted(|place| judge.topic_of(place) == topic);
     }
@@ -75,7 +84,9 @@ impl Observer {
                 };
                 let at = TopicPartition { topic: topic.name.clone(), partition: *partition };
                 self.judge.refreshed(&at, &state);
-                self.partitions.insert((topic.name.to_string(), *partition), state);
+                let key = (topic.name.to_string(), *partition);
+                self.damage.partition_changed(&key, self.partitions.get(&key), &state);
+                self.partitions.insert(key, state);
             }
         }
     }

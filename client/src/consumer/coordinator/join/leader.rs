@@ -10,7 +10,7 @@ use wire::framing::encode_versioned;
 use wire::messages::join_group_response::JoinGroupResponse;
 use wire::sorted::SortedSet;
 
-use super::super::{racks_of, snapshot};
+use super::super::{Membership, racks_of, snapshot};
 use super::protocol::{assignment_of, member_of};
 use super::{Joining, PROTOCOL_VERSION};
 use crate::consumer::Consumer;
@@ -32,6 +32,18 @@ pub(in crate::consumer) struct Leading {
 }
 
 impl Consumer {
+    /// Returns whether this consumer leads a group of the classic protocol.
+    pub fn is_group_leader(&self) -> bool {
+        let membership = self.group.as_ref().map(|group| &group.membership);
+        matches!(membership, Some(Membership::Classic(classic)) if classic.is_leader)
+    }
+
+    /// Returns whether this consumer returned as a static leader and kept the group's assignment (KIP-814).
+    pub fn skipped_assignment(&self) -> bool {
+        let membership = self.group.as_ref().map(|group| &group.membership);
+        matches!(membership, Some(Membership::Classic(classic)) if classic.is_leader && classic.skipped_assignment)
+    }
+
     pub(super) fn lead(
         &mut self,
         now: Instant,
@@ -56,6 +68,7 @@ impl Consumer {
         let classic = self.group_mut().classic();
         classic.group_topics = topics;
         classic.is_leader = true;
+        classic.skipped_assignment = response.skip_assignment;
         classic.leading = Some(Leading { assignor, members, skip: response.skip_assignment, updates });
         self.drive_leading(now, out);
         Ok(())

@@ -1,0 +1,172 @@
+//! Partitions and transactions that need an operator on Apache Kafka too, each with the event that caused it.
+//!
+//! Liveness is not expected of them, nor of the clients that depend on them. It is expected of everything else.
+
+use std::sync::Arc;
+
+use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC, partition_for};
+use broker_core::event::PartitionState;
+use wire::sorted::{SortedMap, SortedSet};
+
+use super::group_history::partition_count;
+use super::play::Player;
+use super::view::Look;
+use crate::checkers::judge::Finding;
+use crate::checkers::{Checker, Subject};
+
+/// A topic and the number of a partition.
+pub type PartitionKey = (String, i32);
+
+/// The events of a run that [`Damage`] is derived from.
+#[derive(Clone, Debug, Default)]
+pub struct DamageEvents {
+    /// By broker: the partitions that it could have led when its disk was replaced or corrupted, until it rejoins their
+    /// ISR.
+    lost_replicas: SortedMap<i32, SortedSet<PartitionKey>>,
+    /// By producer id.
+    transactional_ids: SortedMap<i64, Arc<str>>,
+    /// Partitions of which a new controller had an older state than one that was committed.
+    rolled_back: SortedSet<PartitionKey>,
+}
+
+impl DamageEvents {
+    /// Records that a broker's disk was replaced or corrupted.
+    pub(super) fn disk_lost(&mut self, broker: i32, partitions: &SortedMap<PartitionKey, PartitionState>) {
+        let could_lead = |state: &PartitionState| {
+            [&state.isr, &state.elr, &state.last_known_elr].iter().any(|set| set.contains(&broker))
+        };
+        let lost = partitions.iter().filter(|(_, state)| could_lead(state)).map(|(key, _)| key.clone());
+        self.lost_replicas.entry(broker).or_default().extend(lost);
+    }
+
+    /// Records a committed state of a partition.
+    pub(super) fn partition_changed(
+        &mut self,
+        key: &PartitionKey,
+        before: Option<&PartitionState>,
+        after: &PartitionState,
+    ) {
+        if before.is_some_and(|before| after.partition_epoch < before.partition_epoch) {
+            self.rolled_back.insert(key.clone());
+        }
+        for (broker, lost) in self.lost_replicas.iter_mut() {
+            if after.isr.contains(broker) && before.is_none_or(|before| !before.isr.contains(broker)) {
+                lost.remove(key);
+            }
+        }
+    }
+
+    /// Records which transactional id a producer id belongs to.
+    pub(super) fn transaction_changed(&mut self, producer_id: i64, transactional_id: &Arc<str>) {
+        self.transactional_ids.entry(producer_id).or_insert_with(|| transactional_id.clone());
+    }
+}
+
+/// What does not recover by itself at one moment of a run.
+#[derive(Clone, Debug, Default)]
+pub struct Damage {
+    /// Partitions that only an unclean election gives a leader.
+    pub leaderless: SortedSet<PartitionKey>,
+    /// Open transactions that no coordinator can end, by partition and producer id.
+    pub transactions: SortedSet<(PartitionKey, i64)>,
+    /// Partitions whose committed state was lost with metadata that was not guaranteed.
+    pub rolled_back: SortedSet<PartitionKey>,
+}
+
+impl Damage {
+    /// Returns whether a partition cannot be written to.
+    pub fn blocks_writes(&self, key: &PartitionKey) -> bool {
+        self.leaderless.contains(key) || self.rolled_back.contains(key)
+    }
+
+    /// Returns whether a partition cannot be read to its end.
+    pub fn blocks_reads(&self, key: &PartitionKey) -> bool {
+        self.blocks_writes(key) || self.transactions.iter().any(|(open_in, _)| open_in == key)
+    }
+}
+
+impl Player {
+    /// Returns what does not recover by itself.
+    pub fn damage(&self, look: &Look<'_>) -> Damage {
+        let partitions = &self.observer.partitions;
+        let leaderless = partitions.iter().filter(|(key, state)| self.needs_unclean_election(key, state));
+        let mut damage =
+            Damage { leaderless: leaderless.map(|(key, _)| key.clone()).collect(), ..Damage::default() };
+        if self.exempt_findings().any(|found| found.breach.checker == Checker::CommittedMetadataNeverLost) {
+            damage.rolled_back = self.observer.damage.rolled_back.clone();
+        }
+        let hanging = self.exempt_hanging_transactions(look);
+        for key in partitions.keys() {
+            for (_, producer) in look.open_since(&key.0, key.1) {
+                // Leaders know a later epoch of the producer than a coordinator that lost records, and refuse its markers.
+                let id = self.observer.damage.transactional_ids.get(&producer);
+                let coordinator = id.and_then(|id| self.coordinator_partition(TRANSACTION_TOPIC, id));
+                let coordinator_lost =
+                    coordinator.is_some_and(|at| damage.blocks_writes(&at) || self.lost_records(&at));
+                // HangingTransaction does not check the offsets of groups.
+                let marker_lost = key.0 == GROUP_TOPIC && self.lost_records(key);
+                if coordinator_lost || marker_lost || hanging.contains(&(key.clone(), producer)) {
+                    damage.transactions.insert((key.clone(), producer));
+                }
+            }
+        }
+        damage
+    }
+
+    /// Returns the partitions without a leader or with an open transaction that do not recover by themselves.
+    pub fn damaged(&self, look: &Look<'_>) -> SortedSet<(String, i32)> {
+        let Damage { mut leaderless, transactions, .. } = self.damage(look);
+        leaderless.extend(transactions.into_iter().map(|(key, _)| key));
+        leaderless
+    }
+
+    /// Returns the partition of a coordinator's topic that stores a group or a transactional id, if the topic exists.
+    pub fn coordinator_partition(&self, topic: &str, id: &str) -> Option<PartitionKey> {
+        let count = partition_count(&self.observer.partitions, topic);
+        (count > 0).then(|| (topic.to_owned(), partition_for(id, count)))
+    }
+
+    /// Returns whether a partition lost committed records that its configuration did not guarantee.
+    pub fn lost_records(&self, key: &PartitionKey) -> bool {
+        use Checker::{LeaderCompleteness, NoCommittedRecordLost};
+        self.exempt_findings().any(|found| {
+            matches!(found.breach.checker, NoCommittedRecordLost | LeaderCompleteness) && is_on(found, key)
+        })
+    }
+
+    /// With neither ISR nor ELR, Kafka elects the last known leader as soon as it is back, even after a power loss
+    /// (`PartitionChangeBuilder.canElectLastKnownLeader`). So there must be a reason why that replica cannot lead.
+    fn needs_unclean_election(&self, key: &PartitionKey, state: &PartitionState) -> bool {
+        if state.leader >= 0 || !state.isr.is_empty() || !state.elr.is_empty() {
+            return false;
+        }
+        let cannot_lead = |broker: &i32| match state.replicas.contains(broker) {
+            true => self.observer.damage.lost_replicas.get(broker).is_some_and(|lost| lost.contains(key)),
+            false => self.lost_records(key),
+        };
+        self.observer.stranded.contains(key) || state.last_known_elr.iter().any(cannot_lead)
+    }
+
+    fn exempt_findings(&self) -> impl Iterator<Item = &Finding> {
+        self.observer.judge.findings.iter().filter(|found| found.excuse.is_some())
+    }
+
+    /// Returns the transactions that HangingTransaction would report now without calling it a broken guarantee.
+    fn exempt_hanging_transactions(&self, look: &Look<'_>) -> SortedSet<(PartitionKey, i64)> {
+        let hanging = self.hanging(look.world);
+        let mut all: SortedSet<_> =
+            hanging.found().map(|(key, producer, _)| (key.clone(), *producer)).collect();
+        if !all.is_empty() {
+            let mut judge = self.observer.judge.clone();
+            judge.hanging(look.world.now(), &hanging);
+            let findings =
+                || judge.findings.iter().filter(|f| f.breach.checker == Checker::HangingTransaction);
+            all.retain(|(key, _)| findings().any(|found| found.excuse.is_some() && is_on(found, key)));
+        }
+        all
+    }
+}
+
+fn is_on(finding: &Finding, key: &PartitionKey) -> bool {
+    matches!(&finding.breach.subject, Subject::Partition(topic, index) if (topic, index) == (&key.0, &key.1))
+}

@@ -1,0 +1,255 @@
+//! The liveness exemptions of `explore` and of the end of a run are narrow: each applies after its sequence of events, and
+//! not to the same configuration without that sequence.
+
+use std::path::Path;
+
+use reports::Verdict;
+use serde_json::{Value, json};
+use sim::explore::excuse::{self, Excuse, Subject};
+use sim::runner::group_history::GroupHistory;
+use sim::runner::play::Player;
+use sim::runner::script::Script;
+use sim::runner::view::Look;
+use sim::runner::{self, RunOptions};
+use sim::scenario::{self, Scenario};
+use sim::world::World;
+
+/// Asks for the exemptions of some subjects after the last step.
+struct Probe {
+    subjects: Vec<Subject>,
+    found: Vec<Option<Excuse>>,
+}
+
+impl Script for Probe {
+    fn before_run(&mut self, player: &mut Player) {
+        player.observer.group_history = Some(Box::new(GroupHistory::of(&player.scenario)));
+    }
+
+    fn goes_on(&mut self, player: &mut Player, world: &World) -> bool {
+        self.found = self.subjects.iter().map(|of| excuse::of(of, &Look { player, world })).collect();
+        false
+    }
+
+    fn excuses(&mut self, _: &Player, _: &World) -> bool {
+        false
+    }
+}
+
+fn parse(document: &Value) -> Scenario {
+    let sheet =
+        scenario::parse(Path::new("test.json"), document.to_string()).unwrap_or_else(|e| panic!("{e}"));
+    sheet.variant(None).unwrap_or_else(|e| panic!("{e}"))
+}
+
+fn exemptions(document: &Value, subjects: &[Subject]) -> Vec<Option<Excuse>> {
+    let mut document = document.clone();
+    document["finally"] = json!({ "within": "1s" });
+    let probe = Probe { subjects: subjects.to_vec(), found: Vec::new() };
+    let (outcome, probe) = runner::run_on(&parse(&document), &RunOptions::of_seed(1), probe).unwrap();
+    assert!(!probe.found.is_empty(), "{}", reports::terminal::render(&outcome.report));
+    probe.found
+}
+
+fn of_lag(document: &Value) -> Option<Excuse> {
+    exemptions(document, &[Subject::Lag("billing".into())])[0]
+}
+
+fn of_calm(document: &Value) -> Option<Excuse> {
+    exemptions(document, &[Subject::Calm("billing".into())])[0]
+}
+
+fn anomaly(name: &str) -> Value {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../scenarios/anomalies/{name}.json"));
+    scenario::load(&path).unwrap_or_else(|e| panic!("{e}")).document(None, &[]).unwrap()
+}
+
+fn with_steps(name: &str, steps: Value) -> Value {
+    let mut document = anomaly(name);
+    document["steps"] = steps;
+    document
+}
+
+fn cut_off(client: &str) -> Value {
+    json!({ "cut": { "between": [[client], "brokers"] } })
+}
+
+fn stable() -> Value {
+    json!({ "expect": { "group": "billing", "state": "Stable" }, "within": "30s" })
+}
+
+#[test]
+fn new_partitions_are_exempt_only_if_the_static_leader_returned_after_they_were_added() {
+    assert_eq!(of_lag(&anomaly("A53")), Some(Excuse::AddedUnseen));
+    // The member returns first. It is cut off when the partitions are added, so only they stay unread.
+    let grow = anomaly("A53")["steps"][2].clone();
+    let steps = json!([
+        stable(), { "stop": "billing" }, { "start": "billing" }, { "stop": "shop" },
+        { "expect": { "group": "billing", "lag": 0 }, "within": "30s" }, { "wait": "3s" },
+        cut_off("billing"), grow, { "start": "shop" }, { "wait": "2s" }, { "stop": "shop" },
+    ]);
+    let mut document = with_steps("A53", steps);
+    document["clients"]["shop"]["producer"]["keys"] = json!(1);
+    document["steps"]
+        .as_array_mut()
+        .unwrap()
+        .push(json!({ "expect": { "group": "billing", "lag": { "at_least": 1 } } }));
+    assert_eq!(of_lag(&document), None);
+}
+
+#[test]
+fn a_lost_rebalance_is_exempt_only_after_a_downgrade_and_a_move_of_the_coordinator() {
+    let document = anomaly("A57");
+    assert_eq!(of_lag(&document), Some(Excuse::RebalanceForgotten));
+    let steps = document["steps"].as_array().unwrap();
+    // The downgrade's rebalance completes. The one that the coordinator's move interrupts is a later one.
+    let mut later = steps[..3].to_vec();
+    later.extend([
+        json!({ "stop": "new" }),
+        json!({ "wait": "15s" }),
+        cut_off("old"),
+        json!({ "start": "third" }),
+        json!({ "expect": { "group": "billing", "state": "PreparingRebalance" }, "within": "10s" }),
+        json!({ "kill": "third" }),
+        json!({ "stop": { "coordinator_of": "billing" } }),
+        json!({ "expect": { "group": "billing", "state": "Stable", "lag": { "at_least": 1 } }, "within": "10s" }),
+    ]);
+    let mut document = with_steps("A57", later.into());
+    document["clients"]["third"] = document["clients"]["old"].clone();
+    assert_eq!(of_lag(&document), None);
+}
+
+#[test]
+fn a_rebalance_is_exempt_only_after_a_rebootstrap_of_the_leader() {
+    let begins = json!({ "expect": { "group": "billing", "state": "PreparingRebalance" }, "within": "60s" });
+    let first = anomaly("A55")["steps"][0].clone();
+    let steps = json!([first, { "start": "billing" }, begins, stable(), begins]);
+    assert_eq!(of_calm(&with_steps("A55", steps)), Some(Excuse::Rebootstraps));
+    assert_eq!(of_calm(&with_steps("A55", json!([first, { "start": "billing" }, begins]))), None);
+}
+
+#[test]
+fn a_rebalance_on_an_unreliable_network_is_exempt_only_after_a_timeout() {
+    let run = |verb: &str| {
+        let consumer = json!({ "consumer": {
+            "topics": ["purchases"], "group": "billing", "config": { "session.timeout.ms": 6000, "heartbeat.interval.ms": 1000 },
+        } });
+        of_calm(&json!({
+            "title": "Packet loss", "cluster": { "brokers": 1, "network": { "loss": 0.001 } },
+            "topics": [{ "name": "purchases", "partitions": 2, "replication_factor": 1 }],
+            "clients": { "one": consumer, "two": consumer },
+            "steps": [
+                stable(), { "wait": "15s" }, { verb: "two" },
+                { "expect": { "group": "billing", "members": 1 }, "within": "20s" },
+            ],
+        }))
+    };
+    assert_eq!(run("pause"), Some(Excuse::Unreliable));
+    assert_eq!(run("stop"), None);
+}
+
+/// `orders-0` is on broker-2 alone, and loses its last known leader as in A56. `payments-0` is on broker-1.
+fn stranded(then: &[Value]) -> Value {
+    let set = "kafka-configs --bootstrap-server broker-1:9092 --alter --topic orders --add-config min.insync.replicas=1";
+    let mut steps = vec![json!({ "wait": "8s" }), json!({ "stop": "broker-2" }), json!({ "command": set })];
+    steps.extend_from_slice(then);
+    let quick = json!({ "delivery.timeout.ms": 3000, "request.timeout.ms": 1000 });
+    json!({
+        "title": "One partition needs an operator", "cluster": { "brokers": 3 },
+        "topics": [{ "name": "orders", "assignment": [[2]] }, { "name": "payments", "assignment": [[1]] }],
+        "clients": {
+            "shop": { "producer": { "topic": "orders", "config": quick } },
+            "bank": { "producer": { "topic": "payments", "config": quick } },
+            "billing": { "consumer": { "topics": ["orders", "payments"], "group": "billing" } },
+        },
+        "steps": steps,
+        "finally": { "restore": true, "within": "20s" },
+    })
+}
+
+#[test]
+fn a_damaged_partition_exempts_only_what_depends_on_it() {
+    let subjects = [
+        Subject::Producer("shop".into()),
+        Subject::Producer("bank".into()),
+        Subject::Group("billing".into()),
+        Subject::Lag("billing".into()),
+    ];
+    let read = stranded(&[json!({ "stop": "bank" }), json!({ "wait": "12s" })]);
+    assert_eq!(exemptions(&read, &subjects)[3], Some(Excuse::Damaged));
+    // The group has lag in payments-0 too, which nothing explains.
+    let unread = stranded(&[cut_off("billing"), json!({ "wait": "2s" })]);
+    assert_eq!(exemptions(&unread, &subjects), [Some(Excuse::Damaged), None, None, None]);
+}
+
+#[test]
+fn a_power_loss_does_not_exempt_a_partition_without_a_leader() {
+    let mut document = stranded(&[]);
+    document["steps"] = json!([
+        { "wait": "1s" }, { "power_off": "broker-2", "unsynced": "lost" },
+        { "expect": { "partition": "orders-0", "leader": "none" }, "within": "20s" },
+    ]);
+    assert_eq!(exemptions(&document, &[Subject::Producer("shop".into())]), [None]);
+}
+
+#[test]
+fn a_damaged_partition_of_the_offsets_topic_does_not_exempt_the_rest_of_the_cluster() {
+    let verdict = |last: Value| {
+        let set = "kafka-configs --bootstrap-server broker-1:9092 --alter --topic __consumer_offsets --add-config min.insync.replicas=1";
+        let mut document = stranded(&[]);
+        document["cluster"]["config"] =
+            json!({ "offsets.topic.replication.factor": 1, "offsets.topic.num.partitions": 3 });
+        // It has no group, and does not reach the end of its partition in time.
+        document["clients"]["slow"] = json!({ "consumer": {
+            "partitions": ["payments-0"], "from": "beginning", "processing": "2s", "start": "later",
+            "config": { "max.poll.records": 1 },
+        } });
+        document["steps"] = json!([{ "wait": "8s" }, { "stop": "broker-3" }, { "command": set }, last]);
+        runner::run(&parse(&document), &RunOptions::of_seed(1)).unwrap().report.verdict
+    };
+    assert_eq!(verdict(json!({ "wait": "1s" })), Verdict::Pass);
+    assert_eq!(verdict(json!({ "start": "slow" })), Verdict::Liveness);
+}
+
+#[test]
+fn lost_commits_exempt_only_the_records_that_had_been_committed() {
+    let run = |last: Value| {
+        let reader = json!({ "topics": ["purchases"], "group": "billing", "config": { "auto.offset.reset": "earliest" } });
+        of_lag(&json!({
+            "title": "Commits are lost", "cluster": { "brokers": 1 },
+            "topics": [{ "name": "purchases", "assignment": [[1]], "config": { "flush.messages": 1 } }],
+            "clients": {
+                "shop": { "producer": { "topic": "purchases", "count": 20 } },
+                "late": { "producer": { "topic": "purchases", "count": 5, "start": "later" } },
+                "billing": { "consumer": reader },
+            },
+            "steps": [
+                { "expect": { "group": "billing", "committed": 20 }, "within": "30s" }, { "wait": "1s" },
+                cut_off("billing"), { "power_off": "broker-1", "unsynced": "lost" }, { "start": "broker-1" },
+                { "wait": "20s" },
+                // The group exists again, without the offsets.
+                { "command": "kafka-consumer-groups --bootstrap-server broker-1:9092 --group billing --topic purchases --reset-offsets --to-earliest --execute" },
+                last, { "wait": "3s" },
+            ],
+        }))
+    };
+    assert_eq!(run(json!({ "wait": "1s" })), Some(Excuse::CommitsLost));
+    assert_eq!(run(json!({ "start": "late" })), None);
+}
+
+#[test]
+fn a_topic_without_a_reader_does_not_exempt_the_other_topics_of_its_group() {
+    let run = |last: Value| {
+        let reader = |topic: &str| json!({ "consumer": { "topics": [topic], "group": "billing", "config": { "auto.offset.reset": "earliest" } } });
+        of_lag(&json!({
+            "title": "Two subscriptions", "cluster": { "brokers": 1 },
+            "topics": [{ "name": "orders", "replication_factor": 1 }, { "name": "payments", "replication_factor": 1 }],
+            "clients": {
+                "shop": { "producer": { "topic": "orders" } }, "bank": { "producer": { "topic": "payments" } },
+                "one": reader("orders"), "two": reader("payments"),
+            },
+            "steps": [stable(), { "stop": "two" }, { "wait": "6s" }, last, { "wait": "12s" }],
+        }))
+    };
+    assert_eq!(run(json!({ "stop": "shop" })), Some(Excuse::NobodyReads));
+    assert_eq!(run(cut_off("one")), None);
+}
