@@ -15,6 +15,7 @@ use super::sweep::{Seeds, budget, seeds};
 use super::{INTERRUPTED, refuse};
 use sim::explore::findings::{self, Finding, Findings, Run};
 use sim::explore::name;
+use sim::explore::size::LARGE;
 use sim::runner;
 use sim::shrink::{Limits, Progress};
 use sim::sweep::fold::severity;
@@ -56,16 +57,13 @@ struct Sum {
     silent: u64,
     virtual_seconds: f64,
     findings: Findings,
-    /// Runs with more than [`MANY_PARTITIONS`] replicas on some broker.
+    /// Runs with more than [`LARGE`] replicas on some broker.
     large: u64,
     /// Runs in which any exemption was used.
     exempted: u64,
     /// Runs by the kind of exemption.
     exemptions: wire::sorted::SortedMap<String, u64>,
 }
-
-/// A scenario counts as large if a broker has more replicas than this.
-const MANY_PARTITIONS: usize = 256;
 
 /// Draws and runs; stops on ^C with what it has.
 pub fn explore(args: &ExploreArgs) -> u8 {
@@ -153,7 +151,7 @@ impl Sum {
         *self.verdicts.entry(verdict).or_default() += 1;
         self.virtual_seconds += run.line.virtual_seconds;
         self.findings.add(run);
-        self.large += u64::from(run.partitions_per_broker > MANY_PARTITIONS);
+        self.large += u64::from(run.partitions_per_broker > LARGE as usize);
         self.exempted += u64::from(!run.exempt_findings.is_empty() || !run.waived_expectations.is_empty());
         let findings = run.exempt_findings.iter().map(|kind| format!("finding: {kind}"));
         let expectations = run.waived_expectations.iter().map(|kind| format!("liveness: {kind}"));
@@ -168,7 +166,7 @@ impl Sum {
             format!("{count} of {} ({:.1} %)", self.runs, 100.0 * count as f64 / self.runs.max(1) as f64)
         };
         let mut page = String::new();
-        let _ = writeln!(page, "over {MANY_PARTITIONS} partitions on a broker: {}", share(self.large));
+        let _ = writeln!(page, "over {LARGE} partitions on a broker: {}", share(self.large));
         let _ = writeln!(page, "an exemption was used: {}", share(self.exempted));
         let mut kinds: Vec<(&String, &u64)> = self.exemptions.iter().collect();
         kinds.sort_by_key(|(_, count)| std::cmp::Reverse(**count));

@@ -7,6 +7,7 @@ use super::commands;
 use super::dice::Dice;
 use super::settings::{self, Whose};
 use super::shapes::{self, Word, Words};
+use super::size::Size;
 use crate::scenario::BOOTSTRAP_SERVERS;
 use crate::scenario::format::CLIENT_KINDS;
 
@@ -44,6 +45,7 @@ pub struct Client {
 #[derive(Clone, Debug)]
 pub struct Land {
     dice: Dice,
+    size: Size,
     /// Times are so many times as short as Kafka's.
     pub pace: i64,
     /// The ids of brokers.
@@ -69,6 +71,9 @@ const DIRS: &str = "/disks/a,/disks/b";
 /// The names of groups: few, so that clients of all kinds meet in one.
 const GROUPS: [&str; 3] = ["g1", "g2", "g3"];
 
+/// The largest topic that is drawn: Kafka creates a topic in one batch of at most 10,000 records.
+const MOST_PARTITIONS: i64 = 9_000;
+
 /// The setting of a static member.
 const STATIC_ID: &str = "group.instance.id";
 
@@ -89,8 +94,12 @@ impl Land {
         let auto_create = dice.one_in(8);
         // Even an idle cluster sends frames: the more, the faster its pace and the more pairs of brokers it has.
         let lull = count <= 5 && dice.one_in(2 * pace as usize);
+        let size = Size::draw(&mut Dice::of(seed, "size"), count);
+        // So does each consumer, and each periodic task visits every partition.
+        let lull = lull && size.groups <= 4 && size.replicas_per_broker <= 600;
         Land {
             dice,
+            size,
             lull,
             pace,
             brokers,
@@ -219,19 +228,38 @@ impl Land {
         Some(cluster)
     }
 
-    /// A few topics.
+    /// A few small topics, and those that give the cluster its size.
     pub fn draw_topics(&mut self) -> Option<Value> {
-        let table = shapes::table(shapes::scenario(), "topics");
         let mut all = Vec::new();
         for name in ["a", "b", "c", "d"].into_iter().take(1 + self.dice.below(4)) {
             let partitions = self.dice.scale(1, 6);
-            self.topics.push(Topic { name: name.to_owned(), partitions, compacted: false });
-            let topic = shapes::object(self, table)?;
-            let policy = topic["config"]["cleanup.policy"].as_str().unwrap_or(&self.cleanup);
-            self.topics.last_mut().expect("it was added").compacted = policy.contains("compact");
+            all.push(self.draw_topic(name, partitions)?);
+        }
+        let replicas =
+            |topic: &Value| Some(topic["partitions"].as_i64()? * topic["replication_factor"].as_i64()?);
+        let wanted = self.size.replicas_per_broker * self.brokers.len() as i64;
+        let mut missing = wanted - all.iter().filter_map(replicas).sum::<i64>();
+        for left in (1..=self.size.topics).rev() {
+            if missing <= 0 {
+                break;
+            }
+            let share = if left == 1 { missing } else { self.dice.between(1, (2 * missing / left).max(1)) };
+            let factor = self.replicas();
+            let partitions = ((share + factor - 1) / factor).min(MOST_PARTITIONS);
+            let mut topic = self.draw_topic(&format!("t{}", self.topics.len()), partitions)?;
+            topic["replication_factor"] = json!(factor);
+            missing -= partitions * factor;
             all.push(topic);
         }
         Some(Value::Array(all))
+    }
+
+    fn draw_topic(&mut self, name: &str, partitions: i64) -> Option<Value> {
+        self.topics.push(Topic { name: name.to_owned(), partitions, compacted: false });
+        let topic = shapes::object(self, shapes::table(shapes::scenario(), "topics"))?;
+        let policy = topic["config"]["cleanup.policy"].as_str().unwrap_or(&self.cleanup);
+        self.topics.last_mut().expect("it was added").compacted = policy.contains("compact");
+        Some(topic)
     }
 
     /// Clients: always one that writes.
@@ -243,19 +271,24 @@ impl Land {
         // More can go wrong between a program that copies and the cluster than anywhere else.
         let kinds = CLIENT_KINDS.into_iter().chain(["transactional"; 2]);
         let kinds: Vec<&str> = kinds.filter(can_be).collect();
-        for number in 0..count {
+        for number in 0..count + self.size.groups {
             let kind = match number {
                 0 => "producer",
                 1 => "consumer",
+                _ if number >= count => "consumer",
                 _ => *self.dice.pick(&kinds),
             };
             let name = format!("{kind}-{number}");
             self.clients.push(Client { name: name.clone(), kind, ..Client::default() });
-            let client = shapes::object(self, shapes::table(table, kind))?;
+            let mut client = shapes::object(self, shapes::table(table, kind))?;
+            let is_member = kind == "transactional" || client.get("topics").is_some();
+            if number >= count && is_member {
+                client["group"] = json!(format!("g{}", GROUPS.len() + 1 + number - count));
+            }
             let copied = client["from"].as_str().is_some_and(|from| self.is_keyless(from));
             let drawn = self.clients.last_mut().expect("it was added");
             let word = |key: &str| client[key].as_str().map(str::to_owned);
-            drawn.group = word("group").filter(|group| GROUPS.contains(&group.as_str()));
+            drawn.group = word("group").filter(|_| is_member);
             drawn.from = word("from").filter(|_| kind == "transactional");
             drawn.to = word(if kind == "producer" { "topic" } else { "to" });
             drawn.keyless = if kind == "producer" { client["keys"] == 0 } else { copied };
@@ -378,7 +411,8 @@ impl Land {
                 let chosen = so_far.get("topic").and_then(Value::as_str);
                 let needs_key = |topic: &Topic| topic.compacted && chosen == Some(&topic.name);
                 let least = i64::from(self.topics.iter().any(needs_key));
-                json!(self.dice.scale(0, 50).max(least))
+                let most = self.size.replicas_per_broker.max(50);
+                json!(self.dice.scale(0, most).max(least))
             }
             ("a producer", "partition") => return away,
             ("a transactional client", "to") => match self.target(so_far.get("from")?.as_str()?) {

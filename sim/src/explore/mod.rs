@@ -2,7 +2,7 @@
 //!
 //! A sweep runs one scenario many times, and finds what that scenario can show. What nobody thought of needs other
 //! clusters, settings, clients and orders of events. [`shapes`] draws them from the tables by which files are checked,
-//! [`settings`] from Kafka's own; [`land`] knows who is there and what names mean, [`commands`] has a line for each tool,
+//! [`settings`] from Kafka's own, [`size`] how large it is; [`land`] knows who is there and what names mean, [`commands`] has a line for each tool,
 //! [`deeds`] puts faults into an order, and [`settle`] takes out what cannot be run. What is left is an ordinary file.
 //!
 //! A drawn file expects nothing but what its configuration promises, that clients get on once everything is healed
@@ -19,6 +19,7 @@ pub mod patience;
 pub mod settings;
 pub mod settle;
 pub mod shapes;
+pub mod size;
 
 use serde_json::{Map, Value, json};
 
@@ -79,7 +80,7 @@ mod tests {
 
     use super::*;
     use crate::runner::{self, RunOptions};
-    use crate::scenario::{Client, ClientKind, parse};
+    use crate::scenario::{Client, ClientKind, Topic, parse};
     use crate::shrink::write;
 
     #[test]
@@ -140,6 +141,19 @@ mod tests {
             }
         }
         assert!(copiers > 50 && fed * 4 > copiers * 3 && circles * 10 < copiers, "{copiers} {fed} {circles}");
+    }
+
+    #[test]
+    fn a_fifth_of_the_scenarios_has_the_size_of_a_production_cluster() {
+        let scenarios: Vec<Scenario> = (1..=300).map(|seed| draw(seed).scenario).collect();
+        let is_large = |scenario: &&Scenario| {
+            let replicas = |topic: &Topic| i64::from(topic.partitions) * i64::from(topic.replication_factor);
+            scenario.topics.iter().map(replicas).sum::<i64>()
+                > size::LARGE * scenario.cluster.brokers().len() as i64
+        };
+        let large: Vec<&Scenario> = scenarios.iter().filter(is_large).collect();
+        assert!(large.len() >= 60, "{}", large.len());
+        assert!(large.iter().any(|scenario| scenario.topics.len() > 24 && scenario.clients.len() > 24));
     }
 
     #[test]
