@@ -52,7 +52,7 @@ pub const INTERRUPTED: u8 = 130;
 
 /// A Kafka cluster that you can break on purpose, and get the very same break back from a seed.
 #[derive(Parser, Debug)]
-#[command(name = "highwater", version, disable_help_subcommand = true, after_help = KAFKA_COMMANDS)]
+#[command(name = "highwater", version = record::VERSION, disable_help_subcommand = true, after_help = KAFKA_COMMANDS)]
 struct Cli {
     #[command(subcommand)]
     command: Option<Command>,

@@ -30,9 +30,12 @@ pub struct Record {
     pub trail: DigestTrail,
 }
 
-/// Version and profile-independent name of this build.
+/// The version and the build identity, a hash of the sources (`highwater/build.rs`).
+pub const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (build ", env!("HIGHWATER_BUILD"), ")");
+
+/// Returns the name of this build, as `--version` prints it. It is the same in every profile.
 pub fn build() -> String {
-    format!("highwater {}", env!("CARGO_PKG_VERSION"))
+    format!("highwater {VERSION}")
 }
 
 impl Record {

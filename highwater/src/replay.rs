@@ -29,12 +29,21 @@ pub fn read(path: &Path) -> Result<Record, String> {
     Record::parse(&text).map_err(|why| format!("error: {shown}: {why}\n{REMEDY}"))
 }
 
-/// Runs a record again; exit code 5 if it does not repeat itself.
+/// Runs a record again. The exit code is 5 if this build wrote the record and the run differs; otherwise it is that of the
+/// run's verdict.
 pub fn replay(args: &ReplayArgs) -> u8 {
     let record = match read(&args.record) {
         Ok(record) => record,
         Err(why) => return refuse(&why),
     };
+    let build = super::record::build();
+    let same_build = build == record.build;
+    if !same_build {
+        super::out::tell(&format!(
+            "Another build wrote this record. Its scenario and seed are played again.\n  record: {}\n  now:    {build}",
+            record.build
+        ));
+    }
     let scenario = match scenario::parse(record.path.as_ref(), record.text.clone())
         .and_then(|sheet| sheet.with_overrides(record.variant.as_deref(), &record.overrides))
     {
@@ -50,24 +59,23 @@ pub fn replay(args: &ReplayArgs) -> u8 {
         Ok(outcome) => outcome,
         Err(why) => return refuse(&format!("error: {why}")),
     };
-    if outcome.trail != record.trail {
-        let build = super::record::build();
-        let other = if build == record.build {
-            String::new()
-        } else {
-            format!(" The record was made by {}, this is {build}.", record.build)
-        };
+    let differs = outcome.trail != record.trail;
+    if differs && same_build {
         let place = match outcome.trail.parting(&record.trail) {
             Some(parting) => format!("The two runs are {parting}."),
             None => String::new(),
         };
         outcome.report.verdict = Verdict::Nondeterministic;
-        outcome.report.why =
-            Some(format!("The digest of the record is {}. {place}{other}", record.trail.end));
+        outcome.report.why = Some(format!("The digest of the record is {}. {place}", record.trail.end));
     }
     show(&outcome.report, args.json);
-    if !args.json && outcome.report.verdict != Verdict::Nondeterministic {
+    if !args.json && !differs {
         super::out::tell("the same digest as the record");
+    } else if !args.json && !same_build {
+        super::out::tell(&format!(
+            "The record of another build has the digest {}.\nThe verdict above is that of this run.",
+            record.trail.end
+        ));
     }
     outcome.report.verdict.exit_code()
 }

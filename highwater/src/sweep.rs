@@ -207,7 +207,7 @@ fn run(args: &SweepArgs, sheet: &Sheet, plan: &Arc<Plan>, file: String) -> u8 {
 
 fn merge(args: &SweepArgs, sheet: &Sheet, plan: &Plan, file: String) -> u8 {
     let taken = runner::stopwatch();
-    let Merged { fold, missing, repeated } = match merge::merge(plan, &args.merge) {
+    let Merged { fold, missing, repeated, builds } = match merge::merge(plan, &args.merge) {
         Ok(merged) => merged,
         Err(why) => return refuse(&why),
     };
@@ -221,6 +221,9 @@ fn merge(args: &SweepArgs, sheet: &Sheet, plan: &Plan, file: String) -> u8 {
     let reported = report(args, plan, &fold, &about, &pages, file);
     if let Err(why) = reported.and_then(|()| unseen.map_or(Ok(()), Err)) {
         return refuse(&why);
+    }
+    if builds.len() > 1 {
+        out::tell(&format!("warning: the parts are of different builds:\n  {}", builds.join("\n  ")));
     }
     if repeated > 0 {
         out::tell(&format!("{repeated} runs stand in more than one file, and count once"));
@@ -353,7 +356,8 @@ impl Lines {
         if self.file.is_none() && !self.printed && !self.document {
             return Ok(());
         }
-        let value = line.to_json(plan);
+        let mut value = line.to_json(plan);
+        value["build"] = super::record::build().into();
         if self.printed {
             out::json(&format!("{value}\n"));
         }

@@ -115,6 +115,43 @@ fn a_record_replays_and_an_altered_one_is_refused() {
 }
 
 #[test]
+fn a_record_of_another_build_is_played_and_gets_the_verdict_of_this_run() {
+    for commit in ["59ac24d", "c284c01"] {
+        let output =
+            highwater(&["replay", &format!("{}/tests/records/{commit}.rec", env!("CARGO_MANIFEST_DIR"))]);
+        let (page, notes) = (stdout(&output), stderr(&output));
+        assert_eq!(output.status.code(), Some(0), "{commit}: {page}{notes}");
+        assert!(
+            notes.contains("Another build wrote this record") && notes.contains("highwater 0.1.0\n"),
+            "{notes}"
+        );
+        assert!(page.contains("PASS") && !page.contains("NOT DETERMINISTIC"), "{page}");
+    }
+}
+
+#[test]
+fn only_a_record_of_the_same_build_shows_a_lack_of_determinism() {
+    let path = temp("build.record");
+    assert_eq!(
+        highwater(&["run", "sticky-partitioner", "--seed", "7", "--record", &path]).status.code(),
+        Some(0)
+    );
+    let text = std::fs::read_to_string(&path).unwrap();
+    let version = stdout(&highwater(&["--version"]));
+    assert!(version.contains(" (build ") && text.contains(version.trim_end()), "{version}");
+    let replay_with = |build: &str| {
+        let line = |line: &str| {
+            let json = line[9..].replace("\"digest\":\"b3", "\"digest\":\"b4").replace("(build ", build);
+            format!("{:08x} {json}\n", wire::Codecs::crc32c(&codecs::StdCodecs, 0, json.as_bytes()))
+        };
+        std::fs::write(&path, text.lines().map(line).collect::<String>()).unwrap();
+        highwater(&["replay", &path]).status.code()
+    };
+    assert_eq!(replay_with("(build "), Some(5));
+    assert_eq!(replay_with("(build 0"), Some(0));
+}
+
+#[test]
 fn a_sweep_counts_every_variant() {
     let output = highwater(&["sweep", "acks-1-loses", "--seeds", "1..3", "--jobs", "2", "--json"]);
     let document: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
@@ -194,6 +231,11 @@ fn lines_of_parts_merge_to_the_digest_of_the_whole() {
     let digest = digest["digest"].as_str().unwrap().to_owned();
     std::fs::write(c, text.clone() + &text.replace(&digest, &digest.replace("b3", "b4"))).unwrap();
     assert_eq!(sweep(&["--merge", a, b, c]).status.code(), Some(5));
+    // The same, but another build had the second one.
+    let other = text.replace(&digest, &digest.replace("b3", "b4")).replace("(build ", "(build 0");
+    std::fs::write(c, text.clone() + &other).unwrap();
+    let mixed = sweep(&["--merge", a, b, c]);
+    assert!(mixed.status.code() == Some(2) && stderr(&mixed).contains("another build"), "{}", stderr(&mixed));
 }
 
 #[test]

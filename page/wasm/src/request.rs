@@ -141,7 +141,7 @@ fn film(request: &Request) -> Result<String, Refusal> {
 }
 
 fn about<'a>(request: &'a Request, scenario: &'a Scenario, report: &'a reports::RunReport) -> About<'a> {
-    let program = concat!("highwater ", env!("CARGO_PKG_VERSION"));
+    let program = concat!("highwater ", env!("CARGO_PKG_VERSION"), " (build ", env!("HIGHWATER_BUILD"), ")");
     About { program, scenario, text: &request.text, set: &request.set, report }
 }
 

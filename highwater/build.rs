@@ -1,0 +1,68 @@
+//! Computes the build identity: a hash of the sources of the program, as `HIGHWATER_BUILD`.
+//!
+//! It needs no git, and does not depend on the profile, the target or the place of the checkout. Only the crates at the top
+//! (the command line and the simulator of the page) run this script, so a change rebuilds nothing else.
+
+use std::path::{Path, PathBuf};
+use std::{env, fs, io};
+
+/// The crates whose manifests and `src` directories are hashed.
+const CRATES: [&str; 12] = [
+    "broker-core",
+    "client",
+    "codecs",
+    "highwater",
+    "import",
+    "live",
+    "matrix",
+    "reports",
+    "server",
+    "shell",
+    "sim",
+    "wire",
+];
+/// Files with other extensions, such as the backups of editors, are no sources.
+const EXTENSIONS: [&str; 4] = ["rs", "txt", "toml", "lock"];
+
+fn main() -> io::Result<()> {
+    let package = PathBuf::from(env::var_os("CARGO_MANIFEST_DIR").expect("cargo sets it"));
+    let root =
+        package.ancestors().find(|dir| dir.join("broker-core").is_dir()).expect("it is in the workspace");
+    let of_crates = CRATES.iter().flat_map(|name| [format!("{name}/Cargo.toml"), format!("{name}/src")]);
+    let mut files = Vec::new();
+    for name in of_crates.chain(["Cargo.toml".to_owned(), "Cargo.lock".to_owned()]) {
+        // Cargo resolves this from the package, so a copy of the checkout keeps its cache.
+        let up = "../".repeat(package.components().count() - root.components().count());
+        println!("cargo::rerun-if-changed={up}{name}");
+        collect(root, name, &mut files)?;
+    }
+    files.sort();
+    // FNV-1a. Carriage returns are left out, since git may add them in a checkout.
+    let mut hash = 0xcbf2_9ce4_8422_2325_u64;
+    for name in &files {
+        let content = fs::read(root.join(name))?;
+        for byte in [name.as_bytes(), &[0], &content, &[0]].concat() {
+            if byte != b'\r' {
+                hash = (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3);
+            }
+        }
+    }
+    println!("cargo::rustc-env=HIGHWATER_BUILD={hash:016x}");
+    Ok(())
+}
+
+/// Adds the source files at or below `name`, a path relative to `root`.
+fn collect(root: &Path, name: String, files: &mut Vec<String>) -> io::Result<()> {
+    let path = root.join(&name);
+    if path.is_dir() {
+        for entry in fs::read_dir(path)? {
+            let child = entry?.file_name().to_string_lossy().into_owned();
+            if !child.starts_with('.') {
+                collect(root, format!("{name}/{child}"), files)?;
+            }
+        }
+    } else if path.extension().is_some_and(|found| EXTENSIONS.iter().any(|known| found == *known)) {
+        files.push(name);
+    }
+    Ok(())
+}
