@@ -491,7 +491,21 @@ fn lines_that_cannot_be_read_or_sent_are_told_as_captured() {
             assert_eq!(stderr.matches(&format!("{logged}{thrown}")).count(), 2, "{stderr}");
         } else {
             let expected = format!("java.util.concurrent.ExecutionException: {thrown}Caused by: {thrown}");
-            assert_eq!(stderr, expected);
+            let mut rest = stderr.as_str();
+            for left in [2, 1, 0] {
+                let (warning, after) = rest.split_once('\n').unwrap();
+                let end = format!(
+                    "on topic-partition t-0, retrying ({left} attempts left). Error: NOT_ENOUGH_REPLICAS \
+                     (org.apache.kafka.clients.producer.internals.Sender)"
+                );
+                assert!(
+                    warning.contains("] WARN [Producer clientId=console-producer] Got error"),
+                    "{warning}"
+                );
+                assert!(warning.ends_with(&end), "{warning}");
+                rest = after;
+            }
+            assert_eq!(rest, expected);
         }
     }
 }

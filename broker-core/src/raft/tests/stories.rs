@@ -267,8 +267,10 @@ fn appends_that_are_faster_than_the_disk_do_not_starve_fetches() {
     let (mut cluster, leader) = settled(12, 3, 0);
     let epoch = cluster.raft(leader).epoch();
     cluster.chaos.sync_us = (200_000, 0);
-    cluster.append_every = Some((20, 0));
-    cluster.run_for(secs(6));
+    for _ in 0..300 {
+        cluster.append(leader).unwrap();
+        cluster.run_for(ms(20));
+    }
     assert_eq!((cluster.leader(), cluster.raft(leader).epoch()), (Some(leader), epoch));
     assert!(cluster.raft(leader).high_watermark() > Some(200));
 }
