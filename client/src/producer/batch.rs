@@ -99,7 +99,7 @@ pub(super) struct ProducerBatch {
     pub leader_epoch: i32,
     /// Some attempt may have left it in a log.
     pub maybe_appended: bool,
-    /// It is one of several parts of a batch that may be in a log. A leader recognises only that whole batch.
+    /// Whether this is one of several parts of a batch that may be in a log. A leader recognises only that whole batch.
     pub whole_maybe_appended: bool,
     /// What it takes from `buffer.memory`.
     pub memory: usize,

@@ -180,7 +180,7 @@ fn nothing_is_given_up_while_a_synchronous_commit_is_tried_again() {
     assert_eq!(told(&fake, &plan)[3..], ["-0", "+ =1"]);
 }
 
-/// It would start at the offset from before that commit, and poll the same records again.
+/// Otherwise the member would start at the offset from before that commit, and poll the same records again.
 #[test]
 fn nothing_is_taken_over_while_a_synchronous_commit_is_tried_again() {
     let (mut fake, script, plan) = modern_cluster(1);
