@@ -103,6 +103,8 @@ fn a_follower_fetches_again_from_a_gap_in_a_compacted_log() {
         lab.start("broker-2");
         lab.run(5_000);
     }
+    // The cleaner must not change either copy.
+    set(&mut lab, TOPIC, "min.compaction.lag.ms", "3600000");
     set(&mut lab, TOPIC, "cleanup.policy", "compact");
     kill_with_gap(&mut lab);
     start(&mut lab);
