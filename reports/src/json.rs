@@ -60,6 +60,7 @@ fn violation(violation: &ViolationReport) -> Value {
         "name": violation.name,
         "promised": violation.promised,
         "reason": violation.reason,
+        "evidence": violation.evidence,
         "at_seconds": round(violation.at_seconds, 3),
         "subject": violation.subject,
         "explanation": violation.explanation,

@@ -190,6 +190,8 @@ pub struct ViolationReport {
     pub promised: bool,
     /// Why it was not promised.
     pub reason: Option<String>,
+    /// The events that show `reason` for the first of the records, as sentences.
+    pub evidence: Option<String>,
     /// When it was found, in virtual seconds.
     pub at_seconds: f64,
     /// A partition, a client, the quorum.

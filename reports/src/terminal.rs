@@ -313,6 +313,7 @@ mod tests {
                 name: "lost-write".into(),
                 promised: true,
                 reason: None,
+                evidence: None,
                 at_seconds: 31.0,
                 subject: "purchases-0".into(),
                 explanation: long.into(),

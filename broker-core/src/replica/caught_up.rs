@@ -18,18 +18,20 @@ impl ReplicaManager {
         op.min_bytes > 0
             && !set.is_empty()
             && set.rack.is_none()
-            && ctx.config.mutants == Mutants::NONE
             && set.follower.is_none_or(|follower| !self.brokers.is_stale(follower.id, follower.broker_epoch))
-            && set.dirty().iter().all(|entry| self.has_everything(set, set.entry(*entry), op))
+            && set
+                .dirty()
+                .iter()
+                .all(|entry| self.has_everything(set, set.entry(*entry), op, ctx.config.mutants))
     }
 
     #[inline(always)]
-    fn has_everything(&self, set: &FetchSet, entry: &Entry, op: &FetchOp) -> bool {
+    fn has_everything(&self, set: &FetchSet, entry: &Entry, op: &FetchOp, mutants: Mutants) -> bool {
         let (Some(ix), wanted) = (entry.at, &entry.wanted) else { return false };
         let partition = self.table.get(ix);
         let (Some(log), Some(leading)) = (&partition.log, &partition.leading) else { return false };
         wanted.current_leader_epoch == partition.leader_epoch
-            && wanted.fetch_offset == op.isolation.end_of(log)
+            && wanted.fetch_offset == op.isolation.with(mutants).end_of(log)
             && (wanted.last_fetched_epoch < 0 || Some(wanted.last_fetched_epoch) == log.latest_epoch())
             && set.follower.is_none_or(|follower| leading.follower(follower.id).is_some())
     }

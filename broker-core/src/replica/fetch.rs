@@ -48,6 +48,17 @@ impl Isolation {
             Isolation::LastStableOffset => log.last_stable_offset(),
         }
     }
+
+    /// Returns the isolation that a broker with these mutants applies instead.
+    #[inline(always)]
+    pub fn with(self, mutants: Mutants) -> Isolation {
+        match self {
+            Isolation::LogEnd => self,
+            _ if mutants.has(Mutant::FetchAboveHighWatermark) => Isolation::LogEnd,
+            _ if mutants.has(Mutant::ReadCommittedToHighWatermark) => Isolation::HighWatermark,
+            _ => self,
+        }
+    }
 }
 
 /// How a request came. One that was a message takes no shortcut, so that tests can hold both ways together.
@@ -142,11 +153,9 @@ impl Read {
 
     /// Up to where a fetcher may read, once it was told where the log stands.
     fn visible_end(&self, isolation: Isolation, log_end_offset: i64, mutants: Mutants) -> i64 {
-        match isolation {
+        match isolation.with(mutants) {
             Isolation::LogEnd => log_end_offset,
-            _ if mutants.has(Mutant::FetchAboveHighWatermark) => log_end_offset,
             Isolation::HighWatermark => self.high_watermark,
-            _ if mutants.has(Mutant::ReadCommittedToHighWatermark) => self.high_watermark,
             Isolation::LastStableOffset => self.last_stable_offset,
         }
     }

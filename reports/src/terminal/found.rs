@@ -22,6 +22,11 @@ pub(super) fn violations(page: &mut Page, violations: &[ViolationReport]) {
         let title = format!("{} on {}{times}, {promised}", v.name, v.subject);
         wrapped(page, "", "  ", &title, if v.promised { BAD.bold() } else { BOLD });
         wrapped(page, "  ", "  ", &new_sentences(v, above), Style::new());
+        if let Some(evidence) = &v.evidence {
+            let is_repeated = above.iter().any(|other| other.evidence == v.evidence);
+            let evidence = if is_repeated { "the same as above." } else { evidence };
+            wrapped(page, "  ", "  ", &format!("Why this is allowed: {evidence}"), Style::new());
+        }
         let Some(story) = &v.story else { continue };
         let mut stories = above.iter().filter_map(|v| v.story.as_ref());
         if !stories.clone().any(|told| tells_all(&told.rows, &story.rows)) {
@@ -107,6 +112,7 @@ mod tests {
             name: name.into(),
             promised: true,
             reason: None,
+            evidence: None,
             at_seconds: 1.5,
             subject: "purchases-0".into(),
             explanation: explanation.into(),

@@ -2,8 +2,13 @@
 //!
 //! Whoever explains or excuses something asks these fields. The words are for people, and nobody reads them back.
 
+use std::sync::Arc;
+
 use super::excuse::Excuse;
+use super::history::Message;
 use super::names::Checker;
+use super::transactions::Outcome;
+use crate::world::SimTime;
 
 /// What a finding is about.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -47,6 +52,66 @@ pub enum Cause {
     Overtaken,
 }
 
+/// The facts that identify the record, node or client of a finding, besides its offset.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Detail {
+    /// The subject and the offset are all that is known.
+    None,
+    /// The broker whose log shows the finding.
+    Replica(i32),
+    /// An epoch of the quorum.
+    Epoch(i32),
+    /// A vote in the quorum.
+    Vote {
+        /// The node that voted.
+        voter: i32,
+        /// The epoch of the vote.
+        epoch: i32,
+    },
+    /// The message that is lost or duplicated.
+    Message(Message),
+    /// Two messages that clients saw at one offset.
+    TwoMessages(Message, Message),
+    /// The offset of the last record that a consumer has read.
+    LastRead(i64),
+    /// A batch that does not continue its producer's previous one.
+    Batch {
+        /// The producer id.
+        producer_id: i64,
+        /// The last offset of the previous batch.
+        previous: i64,
+    },
+    /// Two records that a consumer received one after the other.
+    Poll {
+        /// The consumer's index among the clients.
+        client: usize,
+        /// The offset of the first record.
+        last: i64,
+        /// The offset of the second record.
+        next: i64,
+    },
+    /// Two acknowledged messages of one producer whose offsets are in the wrong order.
+    Order {
+        /// The message at the offset of the finding.
+        message: Message,
+        /// The other message, and its offset.
+        other: (Message, i64),
+    },
+    /// The transaction of the record.
+    Transaction(Box<Outcome>),
+    /// The producer id of a transaction that is still open.
+    OpenTransaction(i64),
+    /// A group whose state contradicts an earlier state.
+    Group {
+        /// The group.
+        group: Arc<str>,
+        /// The time at which the earlier state was written.
+        since: SimTime,
+        /// The offset that was committed before, if the finding is about commits.
+        previous: Option<i64>,
+    },
+}
+
 /// What an invariant saw broken; of what, its caller knows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Seen {
@@ -54,6 +119,8 @@ pub struct Seen {
     pub checker: Checker,
     /// The offset of the record that shows it, if one does.
     pub offset: Option<i64>,
+    /// The record, node or client concerned.
+    pub detail: Detail,
     /// What was seen: message, offset, epoch, nodes, in at most five sentences.
     pub text: String,
 }
@@ -67,6 +134,8 @@ pub struct Breach {
     pub subject: Subject,
     /// The offset of the record that shows it, if one does.
     pub offset: Option<i64>,
+    /// The record, node or client concerned.
+    pub detail: Detail,
     /// How it came to it, as far as the checker can tell.
     pub cause: Cause,
     /// What was seen, in words.
@@ -76,20 +145,25 @@ pub struct Breach {
 impl Checker {
     /// This checker saw something that no single record shows.
     pub fn saw(self, text: String) -> Seen {
-        Seen { checker: self, offset: None, text }
+        Seen { checker: self, offset: None, detail: Detail::None, text }
     }
 
     /// This checker saw something that the record at an offset shows.
     pub fn saw_at(self, offset: i64, text: String) -> Seen {
-        Seen { checker: self, offset: Some(offset), text }
+        Seen { checker: self, offset: Some(offset), detail: Detail::None, text }
     }
 }
 
 impl Seen {
+    /// Adds the facts that identify the record, node or client.
+    pub fn with(self, detail: Detail) -> Seen {
+        Seen { detail, ..self }
+    }
+
     /// What it is about.
     pub fn on(self, subject: Subject) -> Breach {
-        let Seen { checker, offset, text } = self;
-        Breach { checker, subject, offset, cause: Cause::Unknown, text }
+        let Seen { checker, offset, detail, text } = self;
+        Breach { checker, subject, offset, detail, cause: Cause::Unknown, text }
     }
 
     /// A partition is what it is about.

@@ -6,7 +6,7 @@
 //!
 //! Kept are ranges of offsets, one for each partition unless markers lie between what was consumed.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use broker_core::event::TopicPartition;
@@ -21,8 +21,8 @@ const KEPT: usize = 1_000;
 pub struct ExactlyOnce {
     /// By group and partition: ranges by their beginning, apart from each other.
     done: BTreeMap<(Arc<str>, TopicPartition), BTreeMap<i64, i64>>,
-    /// Of which partitions a group's offsets have expired: it begins anew there.
-    expired: BTreeSet<(Arc<str>, TopicPartition)>,
+    /// By group and partition: the end of what had been consumed when the committed offset expired.
+    expired: BTreeMap<(Arc<str>, TopicPartition), i64>,
 }
 
 impl ExactlyOnce {
@@ -44,7 +44,8 @@ impl ExactlyOnce {
                 "A committed transaction of group {group} consumed offset {} of {partition}. An earlier transaction had already consumed it.",
                 next - 1
             );
-            let expired = self.expired.contains(&(group.clone(), partition.clone()));
+            let expired =
+                self.expired.get(&(group.clone(), partition.clone())).is_some_and(|end| next <= end);
             broken = Some((partition.clone(), Checker::ExactlyOnce.saw_at(next - 1, text), expired));
         }
         broken
@@ -57,14 +58,17 @@ impl ExactlyOnce {
 
     /// The offset that a group had committed of a partition has expired.
     pub fn expired(&mut self, group: &Arc<str>, partition: &TopicPartition) {
-        self.expired.insert((group.clone(), partition.clone()));
+        let key = (group.clone(), partition.clone());
+        if let Some((_, end)) = self.done.get(&key).and_then(BTreeMap::last_key_value) {
+            self.expired.insert(key, *end);
+        }
     }
 
     /// Somebody sets the offsets of a group, or of any, as he likes.
     pub fn forget(&mut self, group: Option<&Arc<str>>) {
         let stays = |of: &Arc<str>| group.is_some_and(|group| group != of);
         self.done.retain(|(of, _), _| stays(of));
-        self.expired.retain(|(of, _)| stays(of));
+        self.expired.retain(|(of, _), _| stays(of));
     }
 }
 

@@ -1,6 +1,6 @@
 //! Why a configuration does not rule something out: each reason, with its words.
 
-/// A reason. Of two that hold, the one that stands first promises less.
+/// The kind of cause that exempts a finding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Excuse {
     /// Nobody acknowledges anything.
@@ -21,6 +21,8 @@ pub enum Excuse {
     StaleDisk,
     /// What is read is not what was written.
     FlippedBit,
+    /// An IO error took a log directory offline.
+    FailedDisk,
     /// The loss of one replica may be the loss of all.
     WithoutElr,
     /// Who reads uncommitted records may read what was aborted.
@@ -76,6 +78,7 @@ impl Excuse {
             Excuse::WipedDisk => "a disk was wiped",
             Excuse::StaleDisk => "a disk was replaced by a stale one",
             Excuse::FlippedBit => "a bit flipped on a disk",
+            Excuse::FailedDisk => "a disk failed",
             Excuse::WithoutElr => "a loss on one disk without eligible leader replicas",
             Excuse::ReadsUncommitted => "isolation.level=read_uncommitted",
             Excuse::SharedInstance => "two processes with one group.instance.id",
@@ -113,6 +116,7 @@ impl Excuse {
             | Excuse::WipedDisk
             | Excuse::StaleDisk
             | Excuse::FlippedBit
+            | Excuse::FailedDisk
             | Excuse::WithoutElr
             | Excuse::OutOfRange
             | Excuse::Unreadable => true,

@@ -17,9 +17,9 @@ use broker_core::event::{Event, GroupAssignment, TopicPartition};
 use wire::sorted::{SortedMap, SortedSet};
 
 use super::exactly_once::ExactlyOnce;
-use super::{Breach, Checker, Excuse};
+use super::{Breach, Checker, Detail, Excuse};
 use crate::scenario::{Client, ClientKind, Scenario};
-use crate::world::ProcId;
+use crate::world::{ProcId, SimTime};
 
 #[derive(Clone, Debug, Default)]
 struct Group {
@@ -27,7 +27,8 @@ struct Group {
     made: u32,
     /// By the member's process.
     members: SortedMap<usize, Member>,
-    committed: SortedMap<TopicPartition, i64>,
+    /// The committed offsets, each with the time of its commit.
+    committed: SortedMap<TopicPartition, (i64, SimTime)>,
     /// How far transactions have come: they commit offsets without a commit of their own.
     copied: SortedMap<TopicPartition, i64>,
     /// Partitions whose next commit may be a lower one.
@@ -40,9 +41,12 @@ struct Group {
 struct Member {
     /// Of which of the groups of this name, and which one.
     generation: (u32, i32),
+    joined_at: SimTime,
     owned: SortedSet<TopicPartition>,
     /// What it took over although the coordinator had given it to others meanwhile.
     outdated: SortedSet<TopicPartition>,
+    /// The partitions that it has owned since before their topic was deleted.
+    predating: SortedSet<TopicPartition>,
 }
 
 /// A group that consumes a topic's records again, though nothing went wrong.
@@ -64,8 +68,10 @@ pub struct Groups {
     judged: Option<SortedSet<Arc<str>>>,
     /// The processes that run now and may reset or delete offsets, each with the group that it names; absent: any.
     resetting: SortedMap<ProcId, Option<Arc<str>>>,
-    /// Groups in which two processes have one group.instance.id: each of them takes the other's place.
-    shared: SortedSet<Arc<str>>,
+    /// The group and the group.instance.id of each static member's process.
+    instances: SortedMap<usize, (String, String)>,
+    /// The time of the present event.
+    pub now: SimTime,
     /// By process: the group that it joined last.
     group_of: SortedMap<usize, Arc<str>>,
     once: ExactlyOnce,
@@ -81,7 +87,6 @@ impl Groups {
         if scenario.clients.iter().any(|client| matches!(client.kind, ClientKind::Hostile { .. })) {
             groups.judge_only(scenario.clients.iter().filter_map(|client| group_of(client).map(Arc::from)));
         }
-        with_twins(scenario).into_iter().for_each(|group| groups.shared_instance(group));
         groups
     }
 
@@ -90,9 +95,32 @@ impl Groups {
         self.judged = Some(groups.into_iter().collect());
     }
 
-    /// In this group two processes have one group.instance.id.
-    pub fn shared_instance(&mut self, group: &str) {
-        self.shared.insert(Arc::from(group));
+    /// Records the group.instance.id of a client's process, if it has one.
+    pub fn register(&mut self, process: usize, client: &Client) {
+        if let Some((group, instance)) = group_of(client).zip(client.config.get("group.instance.id")) {
+            self.instances.insert(process, (group.to_owned(), instance.clone()));
+        }
+    }
+
+    /// Returns the group that a process joined last.
+    pub fn group_of(&self, process: usize) -> Option<&Arc<str>> {
+        self.group_of.get(&process)
+    }
+
+    /// Returns the groups and topics in which a member still owns a partition of a deleted topic, while another member
+    /// owns the partition of that name in the new topic. Both consume it (`scenarios/anomalies/A58.json`).
+    pub fn owned_across_deletion(&self) -> Vec<(Arc<str>, Arc<str>)> {
+        let mut found = Vec::new();
+        for (name, group) in &self.groups {
+            for (process, member) in &group.members {
+                let others = || group.members.iter().filter(|(other, _)| *other != process);
+                let shared =
+                    member.predating.iter().filter(|at| others().any(|(_, other)| other.owned.contains(at)));
+                found.extend(shared.map(|at| (name.clone(), at.topic.clone())));
+            }
+        }
+        found.dedup();
+        found
     }
 
     /// Hears what a broker said.
@@ -143,14 +171,21 @@ impl Groups {
         for group in self.groups.values_mut() {
             group.committed.retain(|partition, _| *partition.topic != *topic);
             group.copied.retain(|partition, _| *partition.topic != *topic);
+            for member in group.members.values_mut() {
+                member.predating.extend(member.owned.iter().filter(|at| *at.topic == *topic).cloned());
+            }
         }
         self.once.topic_deleted(topic);
     }
 
     /// A process is a member of a generation.
     pub fn joined(&mut self, process: usize, group: &Arc<str>, generation: i32) {
+        let now = self.now;
         let state = self.group(group);
-        state.members.entry(process).or_default().generation = (state.made, generation);
+        let member = state.members.entry(process).or_default();
+        if member.generation != (state.made, generation) {
+            (member.generation, member.joined_at) = ((state.made, generation), now);
+        }
         if self.group_of.get(&process) != Some(group) {
             self.group_of.insert(process, group.clone());
         }
@@ -165,7 +200,8 @@ impl Groups {
             return;
         }
         if let Some((partition, seen, expired)) = self.once.committed(group, offsets) {
-            let breach = seen.on_partition(&partition.topic, partition.partition);
+            let detail = Detail::Group { group: group.clone(), since: SimTime::ZERO, previous: None };
+            let breach = seen.with(detail).on_partition(&partition.topic, partition.partition);
             self.breaches.push(if expired { breach.allowed_by(Excuse::OffsetsExpired) } else { breach });
         }
     }
@@ -182,19 +218,24 @@ impl Groups {
         let member = state.members.entry(process).or_default();
         member.owned = owned.iter().cloned().collect();
         member.outdated = outdated.iter().cloned().collect();
-        let generation = member.generation;
+        member.predating.retain(|partition| owned.contains(partition));
+        let (generation, joined_at) = (member.generation, member.joined_at);
         let others =
             state.members.iter().filter(|(other, of)| **other != process && of.generation == generation);
-        let both = |(_, theirs): (_, &Member)| {
+        let both = |(other, theirs): (&usize, &Member)| {
             let twice = owned.iter().filter(|p| theirs.owned.contains(p));
             let late = |p: &TopicPartition| outdated.contains(p) || theirs.outdated.contains(p);
-            twice.map(|p| (p.clone(), late(p))).collect::<Vec<_>>()
+            twice.map(|p| (p.clone(), *other, joined_at.min(theirs.joined_at), late(p))).collect::<Vec<_>>()
         };
         let twice: Vec<_> = others.flat_map(both).collect();
-        for (partition, late) in twice {
+        for (partition, other, since, late) in twice {
             let text =
                 format!("Two members of group {group} own {partition} in generation {}.", generation.1);
-            self.owned_twice(group, &partition, text, late.then_some(Excuse::OutdatedAssignment));
+            let shared = self.shares_instance(process) || self.shares_instance(other);
+            let excuse =
+                shared.then_some(Excuse::SharedInstance).or(late.then_some(Excuse::OutdatedAssignment));
+            let detail = Detail::Group { group: group.clone(), since, previous: None };
+            self.owned_twice(&partition, text, detail, excuse);
         }
     }
 
@@ -202,6 +243,7 @@ impl Groups {
     pub fn gives_up(&mut self, process: usize, group: &Arc<str>, partitions: &[TopicPartition]) {
         if let Some(member) = self.group(group).members.get_mut(&process) {
             member.owned.retain(|partition| !partitions.contains(partition));
+            member.predating.retain(|partition| !partitions.contains(partition));
         }
     }
 
@@ -214,9 +256,9 @@ impl Groups {
 
     /// A consumer's position was set because the log does not have what it wanted to read: what it commits next may
     /// lie before what was committed.
-    pub fn set_back(&mut self, partition: &TopicPartition) {
-        for group in self.groups.values_mut() {
-            group.set_back.insert(partition.clone());
+    pub fn set_back(&mut self, process: usize, partition: &TopicPartition) {
+        if let Some(group) = self.group_of.get(&process).cloned() {
+            self.group(&group).set_back.insert(partition.clone());
         }
     }
 
@@ -273,7 +315,7 @@ impl Groups {
                     "In generation {generation} of group {group}, {partition} was assigned to both {} and {}.",
                     other.member, member.member
                 );
-                self.owned_twice(group, partition, text, None);
+                self.owned_twice(partition, text, Detail::None, None);
             }
         }
     }
@@ -282,7 +324,7 @@ impl Groups {
         if self.judged.as_ref().is_some_and(|judged| !judged.contains(name)) {
             return;
         }
-        let resetting = self.is_reset(name);
+        let (resetting, now) = (self.is_reset(name), self.now);
         let (mut broken, mut anew) = (Vec::new(), Vec::new());
         let group = self.group(name);
         for (partition, offset) in offsets {
@@ -292,29 +334,30 @@ impl Groups {
                 anew.push(partition.topic.clone());
             }
             match group.committed.get_mut(partition) {
-                Some(known) => {
+                Some((known, since)) => {
                     if *offset < *known && !may_go_back {
                         let unanswered = group.unanswered.get_mut(&(partition.clone(), *offset));
                         let late = unanswered.filter(|left| **left > 0).map(|left| *left -= 1).is_some();
-                        broken.push((partition, *known, *offset, late));
+                        broken.push((partition, *known, *offset, *since, late));
                     }
                     if *offset < *known && resetting {
                         anew.push(partition.topic.clone());
                     }
-                    *known = *offset;
+                    (*known, *since) = (*offset, now);
                 }
                 None => {
-                    group.committed.insert(partition.clone(), *offset);
+                    group.committed.insert(partition.clone(), (*offset, now));
                 }
             }
         }
         let restarts = |topic| Anew { group: name.clone(), topic, excuse: Excuse::OffsetsReset };
         self.anew.extend(anew.into_iter().map(restarts));
-        for (partition, from, to, late) in broken {
+        for (partition, from, to, since, late) in broken {
             let text = format!(
                 "The committed offset of group {name} went back from {from} to {to}, although nobody had asked for that."
             );
-            let seen = Checker::CommittedOffsetMonotonic.saw_at(to, text);
+            let detail = Detail::Group { group: name.clone(), since, previous: Some(from) };
+            let seen = Checker::CommittedOffsetMonotonic.saw_at(to, text).with(detail);
             let breach = seen.on_partition(&partition.topic, partition.partition);
             self.breaches.push(if late { breach.allowed_by(Excuse::LateCommit) } else { breach });
         }
@@ -325,15 +368,21 @@ impl Groups {
     pub fn committed_late(&mut self, name: &Arc<str>, offsets: &[(TopicPartition, i64)]) {
         let group = self.group(name);
         for (partition, offset) in offsets {
-            if let Some(known) = group.committed.get_mut(partition) {
+            if let Some((known, _)) = group.committed.get_mut(partition) {
                 *known = (*known).max(*offset);
             }
         }
     }
 
-    fn owned_twice(&mut self, group: &Arc<str>, at: &TopicPartition, text: String, excuse: Option<Excuse>) {
-        let breach = Checker::SingleOwnerPerGeneration.saw(text).on_partition(&at.topic, at.partition);
-        let excuse = self.shared.contains(group).then_some(Excuse::SharedInstance).or(excuse);
+    /// Returns whether another process has the same group.instance.id, and so can take this one's place.
+    fn shares_instance(&self, process: usize) -> bool {
+        let Some(own) = self.instances.get(&process) else { return false };
+        self.instances.iter().any(|(other, instance)| *other != process && instance == own)
+    }
+
+    fn owned_twice(&mut self, at: &TopicPartition, text: String, detail: Detail, excuse: Option<Excuse>) {
+        let breach =
+            Checker::SingleOwnerPerGeneration.saw(text).with(detail).on_partition(&at.topic, at.partition);
         self.breaches.push(match excuse {
             Some(excuse) => breach.allowed_by(excuse),
             None => breach,
@@ -348,21 +397,6 @@ fn group_of(client: &Client) -> Option<&str> {
         ClientKind::Transactional { group, .. } => Some(group),
         _ => None,
     }
-}
-
-/// Groups in which processes of the scenario have one `group.instance.id`.
-fn with_twins(scenario: &Scenario) -> SortedSet<&str> {
-    let mut known = SortedSet::new();
-    let mut twins = SortedSet::new();
-    for client in &scenario.clients {
-        let Some((group, instance)) = group_of(client).zip(client.config.get("group.instance.id")) else {
-            continue;
-        };
-        if client.instances > 1 || !known.insert((group, instance)) {
-            twins.insert(group);
-        }
-    }
-    twins
 }
 
 #[cfg(test)]
@@ -548,7 +582,8 @@ mod tests {
         groups.reset_ends(ProcId(7));
         groups.reset_ends(ProcId(8));
         assert_eq!(commit(&mut groups, 7), [""; 0]);
-        groups.set_back(&tp(0));
+        groups.joined(0, &billing(), 1);
+        groups.set_back(0, &tp(0));
         assert_eq!(commit(&mut groups, 3), [""; 0]);
         assert_eq!(commit(&mut groups, 2), ["CommittedOffsetMonotonic"], "once only");
         groups.hear(&Event::OffsetsRemoved { group: billing(), partitions: vec![tp(0)] });

@@ -117,12 +117,12 @@ impl Slots {
 
 /// A growing set of message numbers.
 #[derive(Clone, Debug, Default)]
-struct Bits(Vec<u64>);
+pub struct Bits(Vec<u64>);
 
 impl Bits {
     /// Adds a number; whether it was new.
     #[inline(always)]
-    fn add(&mut self, number: u32) -> bool {
+    pub fn add(&mut self, number: u32) -> bool {
         let (word, bit) = (number as usize / 64, 1u64 << (number % 64));
         if word >= self.0.len() {
             self.0.resize(word + 1, 0);
@@ -132,7 +132,8 @@ impl Bits {
         new
     }
 
-    fn has(&self, number: u32) -> bool {
+    /// Returns whether a number was added.
+    pub fn has(&self, number: u32) -> bool {
         self.0.get(number as usize / 64).is_some_and(|w| w & (1 << (number % 64)) != 0)
     }
 
@@ -367,6 +368,32 @@ impl History {
         let slots = &self.partitions[at.0].slots;
         let (from, to) = (from.max(slots.base), to.min(slots.base + slots.slots.len() as i64));
         (from..to).filter(|offset| slots.slots[(offset - slots.base) as usize] != NOTHING)
+    }
+
+    /// Returns the message that clients saw last at an offset.
+    pub fn message_at(&self, at: PartitionIndex, offset: i64) -> Option<Message> {
+        let slots = &self.partitions[at.0].slots;
+        let index = usize::try_from(offset - slots.base).ok()?;
+        slots.slots.get(index).copied().filter(|message| *message != NOTHING)
+    }
+
+    /// Returns the offset below which retention has deleted a partition's records.
+    pub fn start(&self, at: PartitionIndex) -> i64 {
+        self.partitions[at.0].slots.base
+    }
+
+    /// Returns all positions of a message in a topic. This scans the whole topic.
+    pub fn positions<'a>(
+        &'a self,
+        topic: &'a str,
+        message: Message,
+    ) -> impl Iterator<Item = (PartitionIndex, i64)> + 'a {
+        let of_topic =
+            self.partitions.iter().enumerate().filter(move |(_, partition)| partition.topic == topic);
+        of_topic.flat_map(move |(at, Partition { slots, .. })| {
+            let found = (slots.base..).zip(&slots.slots).filter(move |(_, known)| **known == message);
+            found.map(move |(offset, _)| (PartitionIndex(at), offset))
+        })
     }
 
     /// The messages of a client have so many keys, in turn.

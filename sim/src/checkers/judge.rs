@@ -1,19 +1,32 @@
-//! The judge: owns the checkers and what was promised, and says of what they find whether something allowed it.
+//! The judge owns the checkers and the evidence, and decides for each finding whether it is a broken guarantee.
 //!
 //! It hears what nodes and clients tell, each with its place among those that are known ([`Who`]). Who they are in the
 //! scenario, what is counted and what a class is told are the observer's business (`sim/src/runner/observer.rs`).
 
 mod clients;
+mod exemptions;
+mod faults;
 mod nodes;
+mod retries;
 mod words;
 
-use wire::sorted::SortedMap;
+use std::sync::Arc;
 
+use wire::sorted::{SortedMap, SortedSet};
+
+use super::evidence::absence::Absence;
+use super::evidence::clock::Moment;
+use super::evidence::deletions::Deletions;
+use super::evidence::raise::Raise;
+use super::evidence::resends::Resends;
+use super::evidence::returned::Returned;
+use super::evidence::settings::Settings;
+use super::evidence::topology::Topology;
+use super::evidence::voters::Voters;
 use super::groups::Groups;
 use super::history::{FinalRead, History, PartitionIndex};
 use super::incarnations::Incarnations;
 use super::positions::Positions;
-use super::promise::Promise;
 use super::quorum::Quorum;
 use super::replicas::Replicas;
 use super::transactions::{Hanging, Transactions};
@@ -31,6 +44,8 @@ pub struct Finding {
     pub breach: Breach,
     /// Why the configuration did not rule it out; absent: it did.
     pub excuse: Option<Excuse>,
+    /// The events that show `excuse` for the first of them, as sentences.
+    pub evidence: Option<String>,
     /// When the first of them was found.
     pub at: SimTime,
     /// How many.
@@ -61,8 +76,6 @@ impl Finding {
 /// The checkers of a run, what was promised, and what was found.
 #[derive(Clone)]
 pub struct Judge {
-    /// The scenario's producers, as messages name them.
-    producers: Vec<String>,
     history: History,
     positions: Positions,
     transactions: Transactions,
@@ -72,8 +85,25 @@ pub struct Judge {
     quorum: Quorum,
     /// What groups own and commit.
     pub groups: Groups,
-    /// What the configuration and the faults so far promise.
-    pub promise: Promise,
+    /// The settings that guarantees depend on.
+    pub settings: Settings,
+    topology: Topology,
+    resends: Resends,
+    deletions: Deletions,
+    voters: Voters,
+    absence: Absence,
+    raise: Raise,
+    returned: Returned,
+    /// The index of the producer that has each producer id.
+    producer_ids: SortedMap<i64, u32>,
+    /// The transactional ids of each group's members.
+    transactional_ids: SortedMap<Arc<str>, SortedSet<Arc<str>>>,
+    /// The last unclean election of each partition. Present only with real nodes, whose logs the checkers cannot see.
+    unclean_on_real_nodes: Option<SortedMap<(String, i32), Moment>>,
+    /// The brokers that have started and are still opening their logs.
+    loading: SortedSet<i32>,
+    /// Faults are chosen so that enough other nodes keep the data.
+    covered: bool,
     /// What was found.
     pub findings: Vec<Finding>,
     /// Which nodes there were when they were last asked what they know ([`World::comings`](crate::world::World::comings)).
@@ -90,7 +120,6 @@ impl Judge {
             history.keys(number as u32, keys);
         }
         Judge {
-            producers: build::producer_names(scenario),
             history,
             positions: Positions::default(),
             transactions: Transactions::of(scenario.clients.iter().filter_map(|c| match &c.kind {
@@ -102,11 +131,40 @@ impl Judge {
             incarnations: Incarnations::default(),
             quorum: Quorum::default(),
             groups: Groups::of(scenario),
-            promise: Promise::of(scenario),
+            settings: Settings::of(scenario),
+            topology: Topology::of(scenario),
+            resends: Resends::default(),
+            deletions: Deletions::default(),
+            voters: Voters::default(),
+            absence: Absence::default(),
+            raise: Raise::default(),
+            returned: Returned::default(),
+            producer_ids: SortedMap::new(),
+            transactional_ids: SortedMap::new(),
+            unclean_on_real_nodes: None,
+            loading: SortedSet::new(),
+            covered: false,
             findings: Vec::new(),
             asked: None,
             unchecked: false,
         }
+    }
+
+    /// Sets the time that reports call 0.0 s.
+    pub fn begin(&mut self, origin: SimTime) {
+        self.replicas.clock.origin = origin;
+    }
+
+    /// Sets the time of the events that follow.
+    #[inline(always)]
+    pub fn set_time(&mut self, now: SimTime) {
+        self.replicas.clock.now = now;
+        self.groups.now = now;
+    }
+
+    /// Declares that the nodes are real ones. Exemptions then rest on what clients and the metadata show.
+    pub fn on_real_nodes(&mut self) {
+        self.unclean_on_real_nodes.get_or_insert_default();
     }
 
     /// From now on nothing is checked. Only a benchmark wants that.
@@ -126,7 +184,7 @@ impl Judge {
 
     /// Whether a topic of this name was ever deleted, and with it the offsets of its groups.
     pub fn was_deleted(&self, topic: &str) -> bool {
-        self.replicas.was_deleted(topic)
+        self.deletions.of(topic).is_some()
     }
 
     /// The offsets between two at which messages lie that are not known to be aborted.
@@ -178,18 +236,20 @@ impl Judge {
     }
 
     fn found(&mut self, at: SimTime, breach: Breach) {
-        let excuse = self.committed_too_early(&breach).or_else(|| self.promise.excuse(&breach));
-        // One that something allowed does not speak for one that nothing does.
-        let alike = |f: &&mut Finding| {
-            (f.breach.checker, f.breach.cause, &f.breach.subject)
-                == (breach.checker, breach.cause, &breach.subject)
-                && (f.excuse.is_none() || excuse.is_some())
-        };
-        if let Some(known) = self.findings.iter_mut().find(alike) {
-            known.count += 1;
-            return;
+        let exemption = self.committed_too_early(&breach).or_else(|| self.exemption(&breach));
+        if let Some(expired) = exemption.as_ref().filter(|exemption| exemption.excuse == Excuse::Forgotten) {
+            self.accepted_after_expiry(&breach, expired);
         }
-        self.findings.push(Finding { breach, excuse, at, count: 1 });
+        let (excuse, evidence) = exemption.map(|exemption| (exemption.excuse, exemption.evidence)).unzip();
+        // Records with different causes are different findings.
+        let alike = |f: &&mut Finding| {
+            (f.breach.checker, f.breach.cause, f.excuse, &f.breach.subject)
+                == (breach.checker, breach.cause, excuse, &breach.subject)
+        };
+        match self.findings.iter_mut().rfind(alike) {
+            Some(known) => known.count += 1,
+            None => self.findings.push(Finding { breach, excuse, evidence, at, count: 1 }),
+        }
     }
 
     /// What is open in logs although no coordinator will end it.

@@ -13,9 +13,10 @@
 use std::collections::BTreeMap;
 
 use client::{Made, PolledRecord};
+use wire::drive::Instant;
 
-use super::history::{History, PartitionIndex};
-use super::{Breach, Cause, Checker};
+use super::history::{History, Message, PartitionIndex};
+use super::{Breach, Cause, Checker, Detail};
 
 /// A client and a partition.
 type Place = (usize, PartitionIndex);
@@ -33,8 +34,8 @@ struct Position {
 #[derive(Clone, Debug, Default)]
 pub struct Positions {
     polled: BTreeMap<Place, Position>,
-    /// By producer and partition: the message with the highest number that was acknowledged, and its offset.
-    sent: BTreeMap<Place, (u64, i64)>,
+    /// By producer and partition: the acknowledged message with the highest number, and its offset.
+    sent: BTreeMap<Place, (Made, i64)>,
     breaches: Vec<Breach>,
 }
 
@@ -56,7 +57,7 @@ impl Positions {
         if first.offset != last + 1 {
             self.follows(
                 (Checker::PollSkip, Checker::NonmonotonicPoll),
-                at,
+                (client, at),
                 last,
                 first.offset,
                 history,
@@ -67,7 +68,7 @@ impl Positions {
             let (one, next) = (pair[0].offset, pair[1].offset);
             self.follows(
                 (Checker::IntPollSkip, Checker::IntNonmonotonicPoll),
-                at,
+                (client, at),
                 one,
                 next,
                 history,
@@ -81,7 +82,7 @@ impl Positions {
     fn follows(
         &mut self,
         (skip, backward): (Checker, Checker),
-        at: PartitionIndex,
+        (client, at): Place,
         last: i64,
         next: i64,
         history: &History,
@@ -98,7 +99,7 @@ impl Positions {
             );
             skip.saw_at(skipped, text)
         };
-        self.breaches.push(seen.on_partition(&topic, partition));
+        self.breaches.push(seen.with(Detail::Poll { client, last, next }).on_partition(&topic, partition));
     }
 
     /// A consumer's position was set: what it gets next need not follow what it got.
@@ -126,41 +127,41 @@ impl Positions {
         });
     }
 
-    /// A batch of a producer's messages, in the order in which it made them, was acknowledged from `base` on.
-    pub fn acked(
-        &mut self,
-        producer: usize,
-        at: PartitionIndex,
-        base: i64,
-        batch: &[Made],
-        history: &History,
-    ) {
+    /// Checks a batch that was acknowledged from `base` on. `producer` is the index that messages carry.
+    pub fn acked(&mut self, producer: u32, at: PartitionIndex, base: i64, batch: &[Made], history: &History) {
         let (Some(first), Some(end)) = (batch.first(), batch.last()) else { return };
         if base < 0 {
             return;
         }
-        let (first, number, offset) = (first.number, end.number, base + batch.len() as i64 - 1);
-        let Some(known) = self.sent.get_mut(&(producer, at)) else {
-            self.sent.insert((producer, at), (number, offset));
+        let (first, last) = (first.number, (*end, base + batch.len() as i64 - 1));
+        let Some(known) = self.sent.get_mut(&(producer as usize, at)) else {
+            self.sent.insert((producer as usize, at), last);
             return;
         };
-        let before = *known;
-        if number > before.0 {
-            *known = (number, offset);
+        let (number, offset) = (known.0.number, known.1);
+        if end.number > number {
+            *known = last;
         }
-        if (first > before.0) == (base > before.1) {
+        if (first > number) == (base > offset) {
             return;
         }
         let (topic, partition) = history.name(at);
         let text = format!(
-            "A producer's message {first} is at offset {base} of {topic}-{partition}, and its message {} at offset {}: they are not in the order in which it sent them.",
-            before.0, before.1
+            "A producer's message {first} is at offset {base} of {topic}-{partition}, and its message {number} at offset {offset}: they are not in the order in which it sent them."
         );
-        let breach = Checker::NonmonotonicSend.saw_at(base, text).on_partition(&topic, partition);
+        let message = |number: u64| Message { client: producer, number: number as u32 };
+        let detail = Detail::Order { message: message(first), other: (message(number), offset) };
+        let breach =
+            Checker::NonmonotonicSend.saw_at(base, text).with(detail).on_partition(&topic, partition);
         // An offset that is given again was another message's before: its log was cut. Where offsets go on, later messages
         // were appended first.
-        let cause = if base > before.1 { Cause::Overtaken } else { Cause::Unknown };
+        let cause = if base > offset { Cause::Overtaken } else { Cause::Unknown };
         self.breaches.push(Breach { cause, ..breach });
+    }
+
+    /// Returns the creation time of the last message that was acknowledged to a producer in a partition.
+    pub fn last_acked(&self, producer: u32, at: PartitionIndex) -> Option<Instant> {
+        self.sent.get(&(producer as usize, at)).map(|(made, _)| made.at)
     }
 
     /// A topic was deleted: its partitions begin anew if there is another one of its name.

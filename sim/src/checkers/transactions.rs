@@ -18,6 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::Checker;
 use super::history::{FinalRead, History, PartitionIndex};
+use crate::world::SimTime;
 
 /// Who reads a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,9 +57,27 @@ pub struct Finding {
     pub uncommitted: bool,
 }
 
+/// The outcome of a transaction for one of its records, as its program and as the log have it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Outcome {
+    /// The transactional id.
+    pub id: String,
+    /// The time at which the transaction began.
+    pub began: SimTime,
+    /// The begin of the id's last transaction that had been committed by then. A coordinator that loses its state after
+    /// this time can still end the wrong transaction.
+    pub since: SimTime,
+    /// The end that the program saw.
+    pub fate: Fate,
+    /// The offset of the producer's next marker after the record, and whether it commits.
+    pub marker: Option<(i64, bool)>,
+}
+
 #[derive(Clone, Debug)]
 struct Transaction {
     whose: String,
+    began: SimTime,
+    since: SimTime,
     number: u64,
     fate: Fate,
     /// Its producer's id, once a coordinator has told it.
@@ -101,6 +120,10 @@ pub struct Transactions {
     of_record: BTreeMap<(PartitionIndex, i64), usize>,
     /// By transactional id: its producer's id.
     producers: BTreeMap<String, i64>,
+    /// By producer id: the transactional id, including ids that have another producer id by now.
+    ids: BTreeMap<i64, String>,
+    /// By transactional id: the begin of its last committed transaction.
+    last_committed: BTreeMap<String, SimTime>,
     /// By partition and producer: the offsets of its markers, rising, and whether each commits.
     markers: BTreeMap<(PartitionIndex, i64), Vec<(i64, bool)>>,
     findings: Vec<Finding>,
@@ -123,10 +146,12 @@ impl Transactions {
     }
 
     /// A program began a transaction.
-    pub fn began(&mut self, program: usize, whose: &str, number: u64) {
+    pub fn began(&mut self, program: usize, whose: &str, number: u64, began: SimTime) {
         self.current.insert(program, self.next);
+        let since = self.last_committed.get(whose).copied().unwrap_or_default();
         let (whose, fate, records) = (whose.to_owned(), Fate::Open, BTreeMap::new());
-        self.all.insert(self.next, Transaction { whose, number, fate, producer: None, records });
+        self.all
+            .insert(self.next, Transaction { whose, began, since, number, fate, producer: None, records });
         self.next += 1;
     }
 
@@ -134,6 +159,7 @@ impl Transactions {
     pub fn producer(&mut self, transactional_id: &str, producer: i64) {
         if self.producers.get(transactional_id) != Some(&producer) {
             self.producers.insert(transactional_id.to_owned(), producer);
+            self.ids.insert(producer, transactional_id.to_owned());
         }
     }
 
@@ -184,6 +210,9 @@ impl Transactions {
         let Some(index) = self.current.remove(&program) else { return };
         let ended = self.all.get_mut(&index).expect("a current one is kept");
         ended.fate = fate;
+        if fate == Fate::Committed {
+            self.last_committed.insert(ended.whose.clone(), ended.began);
+        }
         if fate == Fate::Aborted {
             let records: Vec<(PartitionIndex, i64)> = ended.records.keys().copied().collect();
             records.into_iter().for_each(|(at, offset)| self.aborted(index, at, offset));
@@ -252,8 +281,25 @@ impl Transactions {
     /// Whether the marker behind a record commits, if there is one; `None` if nobody knows whose marker to look for.
     fn marker_behind(&self, index: usize, at: PartitionIndex, offset: i64) -> Option<Option<bool>> {
         let producer = self.all[&index].producer?;
-        let markers = self.markers.get(&(at, producer)).map_or(&[][..], Vec::as_slice);
-        Some(markers.get(markers.partition_point(|(known, _)| *known <= offset)).map(|(_, commits)| *commits))
+        Some(self.next_marker(producer, at, offset).map(|(_, commits)| commits))
+    }
+
+    fn next_marker(&self, producer: i64, at: PartitionIndex, offset: i64) -> Option<(i64, bool)> {
+        let markers = self.markers.get(&(at, producer))?;
+        markers.get(markers.partition_point(|(known, _)| *known <= offset)).copied()
+    }
+
+    /// Returns the outcome for the record at an offset, if it was acknowledged to a transaction.
+    pub fn outcome(&self, at: PartitionIndex, offset: i64) -> Option<Outcome> {
+        let Transaction { whose, began, since, fate, producer, .. } =
+            &self.all[self.of_record.get(&(at, offset))?];
+        let marker = producer.and_then(|producer| self.next_marker(producer, at, offset));
+        Some(Outcome { id: whose.clone(), began: *began, since: *since, fate: *fate, marker })
+    }
+
+    /// Returns the transactional id of a producer id.
+    pub fn id_of(&self, producer: i64) -> Option<&str> {
+        self.ids.get(&producer).map(String::as_str)
     }
 
     /// Whether the record at an offset is committed, as far as is known; `None` if it is no transaction's that is known.
@@ -347,7 +393,7 @@ mod tests {
         let mut history = History::default();
         let places = [history.partition("t", 0), history.partition("t", 1)];
         let mut transactions = Transactions::default();
-        transactions.began(0, "copier", 0);
+        transactions.began(0, "copier", 0, SimTime::ZERO);
         for at in places {
             transactions.written(0, at, 10, 2);
         }
@@ -450,7 +496,7 @@ mod tests {
         let at = history.partition("t", 0);
         let told = |marker: Option<bool>| {
             let mut transactions = Transactions::default();
-            transactions.began(0, "copier", 0);
+            transactions.began(0, "copier", 0, SimTime::ZERO);
             transactions.producer("copier", 4000);
             transactions.written(0, at, 10, 2);
             transactions.marker(at, 4000, 9, true);
@@ -499,7 +545,7 @@ mod tests {
     fn a_marker_that_was_cut_off_is_written_again() {
         let at = History::default().partition("t", 0);
         let mut transactions = Transactions::default();
-        transactions.began(0, "copier", 0);
+        transactions.began(0, "copier", 0, SimTime::ZERO);
         transactions.producer("copier", 7);
         transactions.written(0, at, 3, 1);
         for offset in [5, 9, 4] {

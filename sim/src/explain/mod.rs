@@ -14,9 +14,11 @@ pub mod trial;
 
 use reports::{RemedyReport, RunReport, StoryReport};
 
+use crate::checkers::evidence::settings::Settings;
 use crate::checkers::judge::Finding;
+use crate::checkers::{Detail, Excuse};
 use crate::runner::{self, RunError, RunOptions};
-use crate::scenario::{ClientKind, Scenario};
+use crate::scenario::Scenario;
 use record::{Recording, Watch};
 use story::Scene;
 use trial::Trials;
@@ -63,14 +65,20 @@ pub fn explain(
     Ok(())
 }
 
-/// What the producers of a finding's topic are set to.
+/// Returns the `acks` of the producer of a finding's message, or of the topic's producers if they all have the same.
 fn acks(scenario: &Scenario, finding: &Finding) -> String {
-    let Some(topic) = finding.breach.subject.topic() else { return String::new() };
-    let writes = scenario
-        .clients
-        .iter()
-        .find(|client| matches!(&client.kind, ClientKind::Producer { topic: to, .. } if to == topic));
-    writes.map_or(String::new(), |client| {
-        format!("acks={}", client.config.get("acks").map_or("all", String::as_str))
-    })
+    let producers = Settings::of(scenario).producers;
+    let sender = match finding.breach.detail {
+        Detail::Message(message) | Detail::TwoMessages(message, _) | Detail::Order { message, .. } => {
+            Some(message.client as usize)
+        }
+        _ => None,
+    };
+    let candidates = producers.iter().enumerate().filter(|(index, producer)| {
+        finding.breach.subject.topic() == Some(&producer.topic)
+            && sender.is_none_or(|sender| sender == *index)
+    });
+    let mut values = candidates.map(|(_, producer)| producer.weak_acks.map_or("acks=all", Excuse::words));
+    let first = values.next();
+    first.filter(|first| values.all(|other| other == *first)).unwrap_or_default().to_owned()
 }

@@ -159,7 +159,9 @@ impl Recording {
                 }
             }
             What::Proc(event) if node.is_some() => keep(Told::Proc(event.clone())),
-            What::Disk(text) | What::BitFlipped(text) if node.is_some() => keep(Told::Disk(text.clone())),
+            What::Disk(text) | What::BitFlipped { text, .. } if node.is_some() => {
+                keep(Told::Disk(text.clone()))
+            }
             _ => {}
         }
     }

@@ -88,7 +88,11 @@ impl Kind {
             Kind::Flush => matches!(excuse, Excuse::PowerLoss | Excuse::WithoutElr),
             Kind::TwoDisks => matches!(
                 excuse,
-                Excuse::LyingSyncs | Excuse::WipedDisk | Excuse::StaleDisk | Excuse::FlippedBit
+                Excuse::LyingSyncs
+                    | Excuse::FailedDisk
+                    | Excuse::WipedDisk
+                    | Excuse::StaleDisk
+                    | Excuse::FlippedBit
             ),
             Kind::ReadCommitted => excuse == Excuse::ReadsUncommitted,
             Kind::Verification => excuse == Excuse::Unverified,

@@ -79,7 +79,7 @@ impl Reel {
                 self.client_event(at.0, proc, event, reader)
             }
             What::Proc(event) if !reader => Some(Told::Process(event.clone())),
-            What::Disk(_) | What::BitFlipped(_) => Some(Told::Disk),
+            What::Disk(_) | What::BitFlipped { .. } => Some(Told::Disk),
             What::Clock(_) => Some(Told::Clock),
             _ => None,
         };

@@ -394,6 +394,7 @@ pub fn violations(player: &Player) -> Vec<ViolationReport> {
             name: f.breach.checker.name().to_owned(),
             promised: f.excuse.is_none(),
             reason: f.excuse.map(|excuse| excuse.words().to_owned()),
+            evidence: f.evidence.clone(),
             at_seconds: player.observer.seconds(f.at),
             subject: f.breach.subject.to_string(),
             explanation: f.breach.text.clone(),

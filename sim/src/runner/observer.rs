@@ -11,7 +11,6 @@ mod timeline;
 use std::sync::Arc;
 
 use broker_core::event::{Event, PartitionState};
-use client::ClientEvent;
 use client::workload::Names;
 use reports::{TimelineEntry, Tone};
 use wire::sorted::{SortedMap, SortedSet};
@@ -257,6 +256,7 @@ impl Observer {
     /// From now on the timeline is kept.
     pub fn begin(&mut self, origin: SimTime) {
         self.origin = origin;
+        self.judge.begin(origin);
         self.told = true;
         if let Some(reel) = self.camera.reel() {
             reel.begin(origin);
@@ -330,6 +330,7 @@ impl Observer {
 
     /// Takes what happened in another world than the simulated one, into which nobody can look.
     pub fn hear_outside(&mut self, happened: &Happened) {
+        self.judge.on_real_nodes();
         self.hear(None, happened);
         self.pass_to(happened.at);
     }
@@ -341,6 +342,7 @@ impl Observer {
         if !self.recordings.is_empty() || self.camera.reel().is_some() || self.witness.is_some() {
             return false;
         }
+        self.judge.set_time(at);
         match self.roles.get(proc.0 as usize) {
             Some(&Some(Known { role: Role::Node(id), .. })) => {
                 for event in world.traffic().of_node() {
@@ -364,6 +366,7 @@ impl Observer {
     #[inline(never)]
     fn hear(&mut self, world: Option<&World>, happened: &Happened) {
         let Happened { at, proc, what, .. } = happened;
+        self.judge.set_time(*at);
         let known = proc.and_then(|p| Some((p, self.roles.get(p.0 as usize)?.clone()?)));
         let Some((proc, Known { name, role })) = known else {
             // What the network does is told by the step that does it.
@@ -396,23 +399,24 @@ impl Observer {
             },
             (What::Client(event), Role::Client(role)) => self.client_event(*at, &name, role, event),
             (What::Client(event), Role::Reader) => self.reader_event(*at, event),
-            (What::Client(ClientEvent::BatchAcked { partition, .. }), Role::Other) => {
-                self.judge.promise.written_by_hand(&partition.topic);
-            }
+            (What::Client(event), Role::Other) => self.judge.command_event(event),
             (What::Stdout(text), _) => self.consoles.entry(proc).or_default().stdout.push_str(text),
             (What::Stderr(text), _) => self.consoles.entry(proc).or_default().stderr.push_str(text),
             (What::Proc(event), role) => {
                 self.resetting(proc, event);
                 self.proc_event(world, *at, &name, role, event);
             }
-            (What::BitFlipped(text), role) => {
+            (What::BitFlipped { path, text }, role) => {
                 if let Role::Node(id) = role {
-                    self.judge.bit_flipped(id);
+                    self.judge.bit_flipped(id, path);
                 }
                 self.tell(*at, &name, text.clone(), Tone::Bad);
             }
             (What::Disk(text), _) => self.tell(*at, &name, text.clone(), Tone::Bad),
-            (What::Clock(text), _) => self.tell(*at, &name, text.clone(), Tone::Plain),
+            (What::Clock(text), _) => {
+                self.judge.settings.clock_changed = true;
+                self.tell(*at, &name, text.clone(), Tone::Plain);
+            }
             _ => {}
         }
     }

@@ -65,7 +65,7 @@ impl Player {
         }
         self.observer.observe(stage.world_mut());
         if step.covered && !self.in_chaos {
-            self.observer.judge.promise.covered(false);
+            self.observer.judge.covered(false);
         }
         Ok(())
     }
@@ -133,7 +133,7 @@ impl Player {
         let ids = nodes.filter(|n| names.contains(&n.name)).map(|n| n.id).collect();
         if step.covered && !self.in_chaos {
             let covered = super::chaos::keep::covers(self, stage.world(), &ids);
-            self.observer.judge.promise.covered(covered);
+            self.observer.judge.covered(covered);
         }
         self.damaged.extend(ids);
     }

@@ -40,7 +40,12 @@ pub enum What {
     /// To a disk.
     Disk(String),
     /// A bit of a file is no longer what was written.
-    BitFlipped(String),
+    BitFlipped {
+        /// The path of the file.
+        path: String,
+        /// The line for the timeline.
+        text: String,
+    },
     /// To a clock.
     Clock(String),
 }

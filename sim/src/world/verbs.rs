@@ -436,7 +436,7 @@ impl World {
         let text = format!("bit {bit} of byte {offset} of /{path} flips {rot}");
         self.verb(host, &text);
         self.hosts[host as usize].disk.flip_bit(&mut self.chunks, path, offset, bit, rot)?;
-        self.happens(self.disk_owner(host), What::BitFlipped(text));
+        self.happens(self.disk_owner(host), What::BitFlipped { path: path.to_owned(), text });
         Ok(())
     }
 

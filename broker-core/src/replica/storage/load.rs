@@ -95,7 +95,7 @@ impl ReplicaManager {
     }
 
     /// Whether there are logs that have not had their turn.
-    pub(crate) fn is_loading(&self) -> bool {
+    pub fn is_loading(&self) -> bool {
         !self.storage.unloaded.is_empty()
     }
 

@@ -4,9 +4,11 @@ use std::sync::Arc;
 
 use client::event::PolledRecord;
 use client::event::TransactionEnd;
-use client::{ClientEvent, Made, MessageId, Polled, ResetReason, TopicPartition};
+use client::{ClientEvent, Made, MessageId, Polled, TopicPartition};
 
 use super::Judge;
+use super::retries::first_message;
+use crate::checkers::evidence::resends::Reset;
 use crate::checkers::history::{FinalRead, Message, PartitionIndex};
 use crate::checkers::transactions::{Fate, Reader};
 
@@ -41,40 +43,85 @@ impl Judge {
                 if who.transactional {
                     self.transactions.written(who.place, at, *base_offset, records.len());
                 } else if let Some(producer) = who.producer {
-                    self.acked(at, *base_offset, producer, records);
-                    self.positions.acked(who.place, at, *base_offset, records, &self.history);
+                    self.acked(partition, at, *base_offset, producer, records);
+                    self.positions.acked(producer, at, *base_offset, records, &self.history);
                 }
             }
-            ClientEvent::BatchRetried { partition, error: "OUT_OF_ORDER_SEQUENCE_NUMBER", .. } => {
-                let leader =
-                    self.replicas.led(&partition.topic, partition.partition).map(|(leader, _)| leader);
-                self.promise.renumbered.came_too_early(&partition.topic, leader);
+            ClientEvent::MessagesMade { first, count, .. } => {
+                if let Some(producer) = who.producer {
+                    self.replicas.clock.created(producer, first + u64::from(*count));
+                }
             }
+            ClientEvent::BatchSent { partition, node, records, .. } => {
+                let now = self.replicas.clock.now;
+                if let Some((producer, drops)) = who.producer.zip(self.replicas.drops_mut(partition)) {
+                    drops.sent(first_message(producer, records), *node, now);
+                }
+            }
+            ClientEvent::Polled(polled) => self.polled(who, polled),
+            _ => self.rare_client_event(who, event),
+        }
+    }
+
+    /// Handles the events that do not come with every batch or poll.
+    #[inline(never)]
+    fn rare_client_event(&mut self, who: Who, event: &ClientEvent) {
+        let now = self.replicas.clock.now;
+        self.note_owners_across_deletion();
+        if let Some(producer) = who.producer {
+            return self.producer_event(producer, event);
+        }
+        match event {
             ClientEvent::TransactionBegan { transactional_id, number } => {
-                self.transactions.began(who.place, transactional_id, *number);
+                self.transactions.began(who.place, transactional_id, *number, now);
+                if let Some(group) = self.groups.group_of(who.place) {
+                    self.transactional_ids.entry(group.clone()).or_default().insert(transactional_id.clone());
+                }
             }
             ClientEvent::TransactionEnded { end, offsets, .. } => {
                 self.transaction_ended(who.place, *end, offsets)
             }
-            ClientEvent::Polled(polled) => self.polled(who, polled),
             ClientEvent::GroupJoined { group, generation, .. } => {
                 self.groups.joined(who.place, group, *generation);
             }
             ClientEvent::PartitionsAssigned { group, owned, outdated, .. } => {
                 self.groups.owns(who.place, group, owned, outdated);
+                self.note_owners_across_deletion();
             }
             ClientEvent::PartitionsRevoked { group, partitions }
             | ClientEvent::PartitionsLost { group, partitions } => {
                 self.groups.gives_up(who.place, group, partitions);
             }
             ClientEvent::CommitUnanswered { group, offsets } => self.groups.unanswered(group, offsets),
-            ClientEvent::PositionReset { partition, reason, .. } => self.reset(who, partition, *reason),
+            ClientEvent::PositionReset { partition, from, to, reason } => {
+                let reset = Reset { from: from.unwrap_or(*to), to: *to, reason: *reason, at: now };
+                self.position_reset(who, partition, reset);
+            }
+            _ => {}
+        }
+    }
+
+    fn producer_event(&mut self, producer: u32, event: &ClientEvent) {
+        match event {
+            ClientEvent::ProducerIdentity { producer_id, .. } => {
+                _ = self.producer_ids.insert(*producer_id, producer)
+            }
+            ClientEvent::BatchRetried { partition, error, records } => {
+                self.retried(producer, partition, error, records)
+            }
+            ClientEvent::BatchFailed { topic, partition: Some(partition), records, .. } => {
+                let at = TopicPartition { topic: topic.clone(), partition: *partition };
+                if let Some(drops) = self.replicas.drops_mut(&at) {
+                    drops.failed(first_message(producer, records));
+                }
+            }
             _ => {}
         }
     }
 
     /// A client's process is gone: nobody will hear how its transaction ended.
     pub fn client_gone(&mut self, place: usize) {
+        self.note_owners_across_deletion();
         self.transactions.ended(place, Fate::Open);
         self.groups.gone(place);
         self.positions.gone(place);
@@ -93,24 +140,23 @@ impl Judge {
         self.positions.transaction_ended(place, fate == Fate::Committed);
     }
 
-    fn reset(&mut self, who: Who, partition: &TopicPartition, reason: ResetReason) {
-        let at = self.history.partition(&partition.topic, partition.partition);
-        match reason {
-            ResetReason::Start | ResetReason::Committed => self.positions.set(who.place, at),
-            ResetReason::OutOfRange => {
-                self.groups.set_back(partition);
-                self.promise.out_of_range(&partition.topic);
-            }
-            ResetReason::Truncation => self.groups.set_back(partition),
-        }
-    }
-
     #[inline(never)]
-    fn acked(&mut self, at: PartitionIndex, base: i64, producer: u32, records: &Arc<[Made]>) {
+    fn acked(
+        &mut self,
+        partition: &TopicPartition,
+        at: PartitionIndex,
+        base: i64,
+        producer: u32,
+        records: &Arc<[Made]>,
+    ) {
         if self.unchecked {
             return;
         }
-        self.history.acked(at, base, producer, records.iter().map(|made| made.number as u32));
+        let numbers = records.iter().map(|made| made.number as u32);
+        if let Some(drops) = self.replicas.drops_mut(partition) {
+            drops.acked(base, numbers.clone().map(|number| Message { client: producer, number }));
+        }
+        self.history.acked(at, base, producer, numbers);
     }
 
     #[inline(never)]
@@ -118,7 +164,14 @@ impl Judge {
         let (topic, partition) = (&polled.partition.topic, polled.partition.partition);
         let at = self.history.partition(topic, partition);
         if !self.unchecked {
-            if let Some(last) = polled.records.last() {
+            self.note_owners_across_deletion();
+            let deletion = self.deletions.of(topic);
+            // A record of a deleted topic says nothing about the log of the next topic of that name.
+            let is_current = |last: &&PolledRecord| {
+                let message = messages(std::slice::from_ref(*last)).next().map(|(_, message)| message);
+                deletion.is_none_or(|deletion| !deletion.may_have_held(partition, last.offset, message))
+            };
+            if let Some(last) = polled.records.last().filter(is_current) {
                 self.replicas.read(&polled.partition, last.offset + 1);
             }
             let transactions = &self.transactions;
@@ -180,8 +233,9 @@ impl Judge {
 
     /// What producers that run have sent without waiting for an answer is not judged before it can have arrived.
     pub fn leave_out_on_the_way(&mut self, runs: impl Fn(&str) -> bool) {
-        let producers = &self.producers;
-        self.history.leave_out_on_the_way(|client| producers.get(client as usize).is_some_and(|p| runs(p)));
+        let producers = &self.settings.producers;
+        self.history
+            .leave_out_on_the_way(|client| producers.get(client as usize).is_some_and(|p| runs(&p.name)));
     }
 
     fn final_read(&mut self, at: &TopicPartition) -> &mut FinalRead {

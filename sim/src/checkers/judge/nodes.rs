@@ -1,4 +1,4 @@
-//! What nodes tell, and what happens to their processes and disks.
+//! Passes the events of nodes to the checkers and to the evidence.
 
 use std::sync::Arc;
 
@@ -8,12 +8,12 @@ use broker_core::node::Node;
 use wire::sorted::SortedMap;
 
 use super::Judge;
+use crate::checkers::evidence::Exemption;
+use crate::checkers::evidence::raise::MIN_ISR;
 use crate::checkers::quorum::flushed_before_counted::Voter;
-use crate::checkers::raise::MIN_ISR;
 use crate::checkers::replicas::replication_quorum_superset::LeaderIsr;
-use crate::checkers::replicas::was_unclean;
 use crate::checkers::{Breach, Checker, Excuse, Subject};
-use crate::world::{ProcEvent, ProcId, SimTime, World};
+use crate::world::{ProcId, World};
 
 /// The nodes of the scenario, each by its id, as they are now.
 #[derive(Clone, Copy)]
@@ -47,24 +47,37 @@ impl Judge {
         if let Some(topic) = &gone {
             self.topic_gone(topic);
         }
-        (self.incarnations.is_past(id, event), gone)
+        (self.is_of_deleted_topic(id, event), gone)
+    }
+
+    /// Returns whether an event is about a replica of a deleted topic, and records appends to it.
+    #[inline(always)]
+    fn is_of_deleted_topic(&mut self, id: i32, event: &Event) -> bool {
+        let past = self.incarnations.is_past(id, event);
+        if past && let Event::RecordsAppended { partition, log_end_offset, .. } = event {
+            self.deletions.appended(partition, *log_end_offset, self.replicas.clock.moment());
+        }
+        past
     }
 
     /// A topic was deleted. There may be another one of its name already.
     fn topic_gone(&mut self, topic: &Arc<str>) {
+        let ends = self.replicas.partitions(topic).iter().map(|partition| partition.highest_offset());
+        self.deletions.deleted(topic, ends, self.replicas.clock.moment());
         self.replicas.topic_deleted(topic);
         self.groups.topic_deleted(topic);
         self.positions.topic_deleted(topic, &self.history);
         self.transactions.topic_deleted(topic, &self.history);
         self.history.topic_deleted(topic);
-        self.promise.topic_deleted(topic);
+        self.raise.topic_deleted(topic);
+        self.settings.topic_deleted(topic);
     }
 
     /// Hears that a log has grown, or that its high watermark has moved: only the invariants of replicas care. Whether
     /// one of them is broken.
     #[inline(always)]
     pub fn replication(&mut self, nodes: Nodes<'_>, id: i32, event: &Event) -> bool {
-        if !self.unchecked && !self.incarnations.is_past(id, event) {
+        if !self.unchecked && !self.is_of_deleted_topic(id, event) {
             self.look_at_settings(nodes);
             self.replicas.hear(id, event);
         }
@@ -75,37 +88,17 @@ impl Judge {
     pub fn node_event(&mut self, nodes: Nodes<'_>, id: i32, event: &Event) {
         self.look_at_settings(nodes);
         if !self.unchecked {
-            self.replicas.hear(id, event);
-            self.quorum.hear(id, event);
-            match event {
-                Event::OffsetsCommitted { group, offsets }
-                    if self.replicas.coordinates_no_more(id, group) =>
-                {
-                    self.groups.committed_late(group, offsets);
-                }
-                Event::MetadataCommitted { high_watermark } => {
-                    self.metadata_committed(nodes, id, *high_watermark)
-                }
-                Event::BrokerRegistered { broker, broker_epoch, .. } => {
-                    self.registered(nodes, id, *broker, *broker_epoch)
-                }
-                _ => self.groups.hear(event),
-            }
-            for anew in self.groups.take_anew() {
-                self.promise.begins_anew(&anew.group, &anew.topic, anew.excuse);
-            }
+            self.check(nodes, id, event);
         }
         match event {
             Event::ConfigChanged { resource, name, value } => {
                 let topic = resource.strip_prefix("topic ");
                 let wide = (&**resource == "broker default").then_some("");
                 if let Some(whose) = topic.or(wide).filter(|_| &**name == MIN_ISR) {
-                    self.promise.raise.changed(whose, value.as_deref());
+                    self.raise.changed(whose, value.as_deref());
                     self.asked = None;
                 }
-                if let Some(topic) = topic {
-                    self.promise.setting(Some(topic), name, value.as_deref().unwrap_or(""), false);
-                }
+                self.settings.changed(resource, name, value.as_deref(), self.replicas.written_topics());
             }
             Event::LogStartOffsetAdvanced { partition, to, .. } => {
                 let at = self.history.partition(&partition.topic, partition.partition);
@@ -117,7 +110,7 @@ impl Judge {
                 let at = self.history.partition(&partition.topic, partition.partition);
                 self.history.cleaned(at, *first_dirty);
                 let (now, at) = (nodes.world.now(), partition);
-                self.promise.absence.cleaned(now, &at.topic, at.partition, id, *first_dirty);
+                self.absence.cleaned(now, &at.topic, at.partition, id, *first_dirty);
             }
             Event::TransactionStateChanged { transactional_id, producer_id, .. } => {
                 self.transactions.producer(transactional_id, *producer_id);
@@ -133,22 +126,43 @@ impl Judge {
         }
     }
 
-    /// The controller committed a partition's state. An election of somebody who was neither in sync nor eligible changes
-    /// what is promised, and so does how many replicas there are.
-    pub fn changed(
-        &mut self,
-        at: SimTime,
-        partition: &TopicPartition,
-        before: Option<&PartitionState>,
-        after: &PartitionState,
-    ) {
-        let topic = &partition.topic;
-        self.promise.replicas(topic, after.replicas.len());
-        let Some(before) = before else { return };
-        self.promise.absence.changed(at, topic, partition.partition, before, after);
-        self.promise.returned.changed(topic, partition.partition, before, after);
-        if was_unclean(before, after) {
-            self.promise.unclean_election(topic);
+    /// Passes an event to the invariants of replicas, of the quorum and of groups.
+    fn check(&mut self, nodes: Nodes<'_>, id: i32, event: &Event) {
+        if let Event::PartitionChanged { partition, after, .. } = event {
+            self.check_for_lost_metadata(partition, after);
+        }
+        self.replicas.hear(id, event);
+        self.voters.hear(id, event, self.replicas.clock.now);
+        self.quorum.hear(id, event);
+        match event {
+            Event::Started { .. } => _ = self.loading.insert(id),
+            Event::BecameLeader { .. } => self.list_dropped_messages(),
+            Event::OffsetsCommitted { group, offsets } if self.replicas.coordinates_no_more(id, group) => {
+                self.groups.committed_late(group, offsets);
+            }
+            Event::MetadataCommitted { high_watermark } => {
+                self.metadata_committed(nodes, id, *high_watermark)
+            }
+            Event::BrokerRegistered { broker, broker_epoch, .. } => {
+                self.registered(nodes, id, *broker, *broker_epoch)
+            }
+            _ => self.groups.hear(event),
+        }
+        for anew in self.groups.take_anew() {
+            let what =
+                if anew.excuse == Excuse::OffsetsExpired { "expired" } else { "were reset or deleted" };
+            let event = format!("The committed offsets of {} {what}", anew.topic);
+            self.reread(anew.group, anew.topic, anew.excuse, &event);
+        }
+    }
+
+    /// Lists the messages that a takeover has just dropped, before their offsets are used again.
+    fn list_dropped_messages(&mut self) {
+        for at in self.replicas.take_new_drops() {
+            let place = self.history.find(&at.topic, at.partition);
+            if let Some((place, drops)) = place.zip(self.replicas.drops_mut(&at)) {
+                drops.attribute(|offset| self.history.message_at(place, offset));
+            }
         }
     }
 
@@ -165,33 +179,35 @@ impl Judge {
     #[inline(never)]
     fn ask_around(&mut self, nodes: Nodes<'_>) {
         self.asked = Some(nodes.world.comings());
-        if self.promise.raise.any() {
+        if self.raise.any() {
             let running = nodes.procs.keys().filter_map(|id| Some((*id, nodes.get(*id)?)));
-            self.promise.raise.look(nodes.world.now(), running);
+            self.raise.look(nodes.world.now(), running);
         }
     }
 
     /// Whether each step may change what brokers know of changed settings: while they hear of one.
     pub fn is_asking_around(&self) -> bool {
-        self.promise.raise.is_spreading()
+        self.raise.is_spreading()
     }
 
     /// Whether a leader commits by a `min.insync.replicas` that was raised without its knowing. Then an eligible replica
     /// may lack what is committed now, and whatever is lost of that later has the same reason.
-    pub(super) fn committed_too_early(&mut self, breach: &Breach) -> Option<Excuse> {
+    pub(super) fn committed_too_early(&mut self, breach: &Breach) -> Option<Exemption> {
         let Subject::Partition(topic, partition) = &breach.subject else { return None };
         let eligible = breach.checker == Checker::LeaderCandidateCompleteness;
         if !eligible && breach.checker != Checker::ReplicationQuorumSuperset {
             return None;
         }
         let (leader, end) = self.replicas.led(topic, *partition)?;
-        if !self.promise.raise.is_unheard(topic, leader) {
+        if !self.raise.is_unheard(topic, leader) {
             return None;
         }
         if let Some(first) = breach.offset.filter(|_| eligible) {
-            self.promise.raise.raced(topic, *partition, first, end);
+            self.raise.raced(topic, *partition, first, end);
         }
-        Some(Excuse::MinIsrRaised)
+        let evidence =
+            format!("The leader, broker-{leader}, had not applied the new min.insync.replicas yet.");
+        Some(Excuse::MinIsrRaised.because(evidence))
     }
 
     /// What a leader of the quorum commits is compared with what the other voters have flushed.
@@ -204,6 +220,9 @@ impl Judge {
             log: nodes.get(id).map(|node| (node.raft().log_end_offset(), node.raft().log().recovery_point())),
         };
         let voters: Vec<Voter> = raft.voters().ids().map(voter).collect();
+        if voters.len() == 1 {
+            self.voters.committed_alone(high_watermark);
+        }
         self.quorum.leader_committed(id, high_watermark, &voters, raft.kraft_version() > 0);
     }
 
@@ -218,7 +237,8 @@ impl Judge {
     /// The features that the cluster has now.
     pub fn features(&mut self, image: &MetadataImage) {
         let features = &image.features;
-        self.promise.features(features.elr_enabled(), features.level("transaction.version"));
+        let now = self.replicas.clock.now;
+        self.settings.features(features.elr_enabled(), features.level("transaction.version"), now);
         self.replicas.eligible_leader_replicas(features.elr_enabled());
     }
 
@@ -227,6 +247,7 @@ impl Judge {
         let topics = image.topics.iter().map(|topic| (&topic.name, topic.id));
         let gone = self.incarnations.refreshed(topics);
         gone.iter().for_each(|topic| self.topic_gone(topic));
+        self.settings.refresh(image, &self.replicas.written_topics().collect::<Vec<_>>());
         for broker in nodes.registered_and_running(image) {
             self.replicas.registered_unheard(broker);
         }
@@ -235,6 +256,12 @@ impl Judge {
 
     /// A partition's state, as a new controller knows it.
     pub fn refreshed(&mut self, at: &TopicPartition, state: &PartitionState) {
+        self.check_for_lost_metadata(at, state);
+        let known =
+            self.replicas.partitions(&at.topic).get(at.partition as usize).and_then(|p| p.state.as_ref());
+        if let Some(before) = known.filter(|known| known.partition_epoch < state.partition_epoch).cloned() {
+            self.changed(self.replicas.clock.now, at, Some(&before), state);
+        }
         self.replicas.refreshed(at, state);
     }
 
@@ -242,7 +269,7 @@ impl Judge {
     #[inline]
     pub fn compare_isrs(&mut self, nodes: Nodes<'_>) -> bool {
         self.look_at_settings(nodes);
-        if !self.replicas.has_touched() {
+        if !self.replicas.has_touched() && self.loading.is_empty() {
             return false;
         }
         self.compare_touched(nodes)
@@ -251,6 +278,7 @@ impl Judge {
     #[cold]
     #[inline(never)]
     fn compare_touched(&mut self, nodes: Nodes<'_>) -> bool {
+        self.finish_loading(nodes);
         let incarnations = &self.incarnations;
         self.replicas.compare(|broker, at| {
             // Who still leads a topic that is gone says nothing of the next one of its name, whose epochs begin anew.
@@ -272,40 +300,14 @@ impl Judge {
         true
     }
 
-    /// Something happened to a node's process or disk; `lied`: its host's syncs had said that they were done, and were not.
-    pub fn node_process(&mut self, id: i32, event: &ProcEvent, lied: bool) {
-        self.replicas.process_event(id, event);
-        match event {
-            ProcEvent::Running => self.quorum.process_started(id),
-            ProcEvent::Killed | ProcEvent::Exited { .. } | ProcEvent::Halted { .. } => {
-                self.replicas.process_gone(id);
-                self.promise.renumbered.ended(id);
-            }
-            ProcEvent::PowerLost { .. } => {
-                self.replicas.process_gone(id);
-                self.promise.renumbered.ended(id);
-                self.replicas.disk_lost(id, false);
-                self.quorum.power_lost(id);
-                self.promise.power_lost(id, lied);
-            }
-            ProcEvent::Wiped => {
-                self.replicas.disk_lost(id, true);
-                self.quorum.wiped(id);
-                self.promise.wiped(id);
-            }
-            ProcEvent::Restored { .. } => {
-                self.replicas.disk_replaced(id);
-                self.quorum.wiped(id);
-                self.promise.stale_disk(id);
-            }
-            _ => {}
+    /// Checks the brokers that have opened their last log for logs that are missing.
+    fn finish_loading(&mut self, nodes: Nodes<'_>) {
+        let is_loading =
+            |id: i32| nodes.get(id).is_none_or(|node| node.replicas().is_some_and(|r| r.is_loading()));
+        let loaded: Vec<i32> = self.loading.iter().copied().filter(|id| !is_loading(*id)).collect();
+        for id in loaded {
+            self.loading.remove(&id);
+            self.replicas.logs_loaded(id);
         }
-    }
-
-    /// A bit of a node's file is no longer what was written.
-    pub fn bit_flipped(&mut self, id: i32) {
-        self.promise.bit_flipped(id);
-        self.replicas.rotten(id);
-        self.quorum.disk_lost(id);
     }
 }

@@ -3,14 +3,17 @@
 use super::Judge;
 use crate::checkers::history::{Anomaly, Message};
 use crate::checkers::transactions::Finding;
-use crate::checkers::{Breach, Checker, Excuse};
+use crate::checkers::{Breach, Checker, Detail, Excuse};
 
 /// A transaction that is open for ever.
 pub(super) fn hanging((topic, partition): &(String, i32), producer: i64, since: i64) -> Breach {
     let text = format!(
         "A transaction of producer {producer} has been open in {topic}-{partition} since offset {since}. No coordinator will end it, so consumers that read only committed records wait for ever."
     );
-    Checker::HangingTransaction.saw_at(since, text).on_partition(topic, *partition)
+    Checker::HangingTransaction
+        .saw_at(since, text)
+        .with(Detail::OpenTransaction(producer))
+        .on_partition(topic, *partition)
 }
 
 impl Judge {
@@ -36,12 +39,17 @@ impl Judge {
         };
         let (topic, partition) = self.history.name(*at);
         let text = format!("Transaction {number} of {whose} {what} offset {offset} of {topic}-{partition}.");
-        let breach = checker.saw_at(*offset, text).on_partition(&topic, partition);
+        let detail = self
+            .transactions
+            .outcome(*at, *offset)
+            .map_or(Detail::None, |outcome| Detail::Transaction(Box::new(outcome)));
+        let breach = checker.saw_at(*offset, text).with(detail).on_partition(&topic, partition);
         if *uncommitted { breach.allowed_by(Excuse::ReadsUncommitted) } else { breach }
     }
 
     fn message(&self, message: Message) -> String {
-        let name = self.producers.get(message.client as usize).map_or("?", String::as_str);
+        let name =
+            self.settings.producers.get(message.client as usize).map_or("?", |producer| &producer.name);
         format!("{name}-{}", message.number)
     }
 
@@ -83,6 +91,12 @@ impl Judge {
         };
         // A leader that acknowledges nothing tells no offset.
         let seen = if *offset < 0 { checker.saw(text) } else { checker.saw_at(*offset, text) };
-        seen.on_partition(&at.0, at.1)
+        let detail = match anomaly {
+            Anomaly::InconsistentOffset { first, second, .. } => Detail::TwoMessages(*first, *second),
+            Anomaly::LostWrite { message, .. }
+            | Anomaly::Duplicate { message, .. }
+            | Anomaly::Unseen { message, .. } => Detail::Message(*message),
+        };
+        seen.with(detail).on_partition(&at.0, at.1)
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Raft, figure 3; `NeverTwoLeadersInSameEpoch` of Vanlightly/kafka-tlaplus (kraft/kip_996/kraft_kip_996_properties.tla).
 
-use crate::checkers::{Checker, Seen};
+use crate::checkers::{Checker, Detail, Seen};
 use wire::sorted::SortedMap;
 
 /// By epoch: who leads.
@@ -15,7 +15,8 @@ impl Leaders {
         match self.0.insert(epoch, leader) {
             Some(other) if other != leader => Some(
                 Checker::ElectionSafety
-                    .saw(format!("Both node {other} and node {leader} are the leader of epoch {epoch}.")),
+                    .saw(format!("Both node {other} and node {leader} are the leader of epoch {epoch}."))
+                    .with(Detail::Epoch(epoch)),
             ),
             _ => None,
         }

@@ -3,7 +3,7 @@
 //! Raft's Log Matching; `NoLogDivergence` of Vanlightly/kafka-tlaplus (kraft/kip_996/kraft_kip_996_properties.tla) and
 //! `MetadataLogMatchingProperty` of its kraft/kip-966/kip_966_properties.tla.
 
-use crate::checkers::{Checker, Seen};
+use crate::checkers::{Checker, Detail, Seen};
 use broker_core::event::BatchMark;
 
 use crate::checkers::replicas::state;
@@ -26,7 +26,7 @@ impl Batches {
             Checker::MetadataLogMatching.saw_at(mark.base_offset, format!(
                 "Offset {} of epoch {} is one batch on node {} (last offset {}, CRC {:08x}) and another on node {node} (last offset {}, CRC {:08x}).",
                 mark.base_offset, mark.epoch, known.node, known.last_offset, known.crc, mark.last_offset, mark.crc
-            ))
+            )).with(Detail::Epoch(mark.epoch))
         })
     }
 }

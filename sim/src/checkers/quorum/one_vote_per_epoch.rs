@@ -3,7 +3,7 @@
 //! What Raft's Election Safety rests on (Raft, section 5.2), and why KRaft persists a vote before it answers
 //! (`FileQuorumStateStore`). Pre-votes bind nobody (KIP-996).
 
-use crate::checkers::{Checker, Seen};
+use crate::checkers::{Checker, Detail, Seen};
 use wire::sorted::SortedMap;
 
 /// By voter: its last vote.
@@ -13,15 +13,16 @@ pub struct Votes(SortedMap<i32, (i32, i32)>);
 impl Votes {
     /// A voter granted its vote.
     pub fn granted(&mut self, voter: i32, epoch: i32, candidate: i32) -> Option<Seen> {
+        let vote = Detail::Vote { voter, epoch };
         match self.0.insert(voter, (epoch, candidate)) {
             Some((known, other)) if known == epoch && other != candidate => {
                 Some(Checker::OneVotePerEpoch.saw(format!(
                     "Node {voter} gave its vote in epoch {epoch} to node {other} and to node {candidate}."
-                )))
+                )).with(vote))
             }
             Some((known, _)) if known > epoch => Some(Checker::OneVotePerEpoch.saw(format!(
                 "Node {voter} gave its vote in epoch {epoch} to node {candidate}, after a vote in epoch {known}."
-            ))),
+            )).with(vote)),
             _ => None,
         }
     }

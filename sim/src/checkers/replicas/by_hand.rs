@@ -1,6 +1,11 @@
 //! Events of a partition made by hand, for the tests of its invariants.
 
+use std::sync::Arc;
+
 use super::*;
+use crate::checkers::evidence::copies::DiskFault;
+pub use crate::checkers::evidence::copies::FaultKind;
+use crate::world::SimTime;
 
 /// The partition that all stories are about.
 pub fn tp() -> TopicPartition {
@@ -117,6 +122,11 @@ pub fn synced_to(up_to: i64) -> Event {
 /// A broker listens.
 pub fn started() -> Event {
     Event::Started { clean: false }
+}
+
+/// Returns a fault at the start of the run.
+pub fn fault(kind: FaultKind) -> DiskFault {
+    DiskFault { kind, at: SimTime::ZERO, covered: false }
 }
 
 /// The controller registers a broker.

@@ -4,7 +4,7 @@
 //! the high watermark only, so this follows from `LeaderCompleteness`, unless somebody shows them more.
 
 use super::state::Partition;
-use crate::checkers::{Checker, Seen};
+use crate::checkers::{Checker, Detail, Seen};
 
 /// A consumer has read the records below `to`.
 pub fn read(partition: &mut Partition, to: i64) -> Option<Seen> {
@@ -24,7 +24,7 @@ pub fn read(partition: &mut Partition, to: i64) -> Option<Seen> {
         partition.read.set(replica, end);
         return Some(Checker::ConsistentRead.saw_at(end, format!(
             "A consumer has read the records below offset {to}. The log of the leader, broker-{leader} in epoch {epoch}, ends at {end}."
-        )));
+        )).with(Detail::LastRead(to - 1)));
     }
     partition.read.set(replica, to);
     None
@@ -42,7 +42,7 @@ pub fn became_leader(partition: &mut Partition, node: i32, epoch: i32) -> Option
     partition.read.set(replica, read.min(end));
     Some(Checker::ConsistentRead.saw_at(end.min(read - 1), format!(
         "A consumer has read the records below offset {read}. broker-{node}, the leader in epoch {epoch}, does not have them all: its log ends at {end}."
-    )))
+    )).with(Detail::LastRead(read - 1)))
 }
 
 #[cfg(test)]
@@ -64,7 +64,7 @@ mod tests {
         let story = |to: i64| {
             let mut replicas = told(&replicated());
             replicas.process_gone(1);
-            replicas.disk_replaced(1);
+            replicas.disk_fault(1, fault(FaultKind::Stale));
             replicas.hear(1, &opened(4, &[(0, 0)]));
             replicas.take();
             replicas.read(&tp(), to);

@@ -11,7 +11,7 @@ use std::collections::VecDeque;
 use broker_core::event::BatchMark;
 use wire::batch::increment_sequence;
 
-use crate::checkers::{Checker, Seen};
+use crate::checkers::{Checker, Detail, Seen};
 
 /// So many batches of a producer are remembered: a leader that lacks more of them is not judged by the next.
 const REMEMBERED: usize = 6;
@@ -83,6 +83,7 @@ impl Producers {
 
 fn judge(before: &VecDeque<Written>, last: &Written, node: i32, mark: &BatchMark) -> Option<Seen> {
     let (id, epoch, offset) = (mark.producer_id, mark.producer_epoch, mark.base_offset);
+    let detail = || Detail::Batch { producer_id: id, previous: last.last_offset };
     if epoch < last.epoch {
         return Some(Checker::NoZombieWrites.saw_at(
             offset,
@@ -90,7 +91,7 @@ fn judge(before: &VecDeque<Written>, last: &Written, node: i32, mark: &BatchMark
                 "broker-{node} appended offset {offset} of producer {id} with epoch {epoch}. The producer had been fenced: offset {} has its epoch {}.",
                 last.last_offset, last.epoch
             ),
-        ));
+        ).with(detail()));
     }
     if mark.sequence < 0 {
         return None;
@@ -108,7 +109,7 @@ fn judge(before: &VecDeque<Written>, last: &Written, node: i32, mark: &BatchMark
                 "broker-{node} appended offset {offset} of producer {id}, epoch {epoch}, with sequence {}. After the records before it, sequence {expected} had to follow.",
                 mark.sequence
             ),
-        )
+        ).with(detail())
     })
 }
 

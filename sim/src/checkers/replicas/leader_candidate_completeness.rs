@@ -7,7 +7,7 @@
 use super::Nodes;
 use super::replication_quorum_superset::candidates;
 use super::state::Partition;
-use crate::checkers::{Checker, Seen};
+use crate::checkers::{Checker, Detail, Seen};
 
 /// The ISR or the ELR has changed.
 pub fn changed(partition: &Partition, nodes: &Nodes) -> Option<Seen> {
@@ -44,7 +44,7 @@ fn lacks(partition: &Partition, nodes: &Nodes, node: i32) -> Option<Seen> {
     let (committed, end) = (partition.committed.end, partition.replicas.get(&node).map_or(0, |r| r.log_end));
     Some(Checker::LeaderCandidateCompleteness.saw_at(partition.first_missing(end), format!(
         "broker-{node} is in {of} and may be elected. Its log ends at {end}; records below {committed} were committed, but it does not have them all."
-    )))
+    )).with(Detail::Replica(node)))
 }
 
 #[cfg(test)]
@@ -99,7 +99,7 @@ mod tests {
         let story = |registered: bool| {
             let mut replicas = told(&replicated());
             replicas.process_gone(2);
-            replicas.disk_lost(2, false);
+            replicas.disk_fault(2, fault(FaultKind::PowerLoss));
             replicas.hear(2, &opened(4, &[(0, 0)]));
             if registered {
                 replicas.hear(1, &broker_registered(2));
@@ -116,7 +116,7 @@ mod tests {
         let story = |kept: bool| {
             let mut replicas = told(&replicated());
             replicas.process_gone(2);
-            replicas.disk_lost(2, false);
+            replicas.disk_fault(2, fault(FaultKind::PowerLoss));
             replicas.hear(2, &opened(4, &[(0, 0)]));
             // The registration and what it changes are committed together.
             replicas.hear(1, &broker_registered(2));

@@ -4,7 +4,7 @@
 //! name. What an unclean leader lacks is lost by decision: the clients' history says what that cost.
 
 use super::state::Partition;
-use crate::checkers::{Checker, Seen};
+use crate::checkers::{Checker, Detail, Seen};
 
 /// A broker became leader; its epoch is noted already.
 pub fn became_leader(partition: &mut Partition, node: i32, epoch: i32, start: i64) -> Option<Seen> {
@@ -21,7 +21,7 @@ pub fn became_leader(partition: &mut Partition, node: i32, epoch: i32, start: i6
     partition.committed.set(&partition.replicas[&node], committed.min(start));
     Some(Checker::LeaderCompleteness.saw_at(missing, format!(
         "broker-{node} became leader in epoch {epoch} with the log end offset {start}. Records below {committed} were committed before, but it does not have them all."
-    )))
+    )).with(Detail::Replica(node)))
 }
 
 #[cfg(test)]

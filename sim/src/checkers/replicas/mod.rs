@@ -6,7 +6,7 @@
 //! not depend on how long a log is.
 //!
 //! It survives what the nodes forget: a killed process keeps its view, since its page cache survives; a power loss or a
-//! wiped disk is told with [`Replicas::disk_lost`], and what is left then is told by the log when it is opened.
+//! wiped disk is told with [`Replicas::disk_fault`], and what is left then is told by the log when it is opened.
 //!
 //! What retention has deleted is missed by nobody. Where a log was compacted, a follower that begins anew gets batches
 //! with fewer records, and of some leader epochs none: there neither batches nor epochs are compared.
@@ -20,9 +20,11 @@ pub(super) mod leader_candidate_completeness;
 pub(super) mod leader_completeness;
 pub(super) mod leader_in_isr;
 pub(super) mod log_matching;
+pub mod losses;
 pub(super) mod monotonic_epoch;
 pub(super) mod no_committed_record_lost;
 pub mod replication_quorum_superset;
+mod restarts;
 pub(super) mod single_leader_per_epoch;
 pub mod state;
 pub(super) mod strong_isr;
@@ -30,43 +32,30 @@ mod topics;
 pub(super) mod unclean_shutdown_leaves_isr;
 pub(super) mod valid_high_watermark;
 
-use std::sync::Arc;
-
 use broker_core::coordinator::{GROUP_TOPIC, partition_for};
 use broker_core::event::{BatchMark, ChangeReason, Event, PartitionState, TopicPartition};
-use wire::sorted::{SortedMap, SortedSet};
+use wire::sorted::SortedMap;
 
+use super::evidence::clock::Clock;
+use super::storage::Opened;
 use super::storage::shutdowns::Shutdowns;
-use super::storage::{Opened, clean_mark, recovery, synced};
-use super::{Breach, Seen, Subject};
+use super::{Breach, Seen};
 use crate::world::ProcEvent;
 use eligible_isr::Ineligible;
 use replication_quorum_superset::LeaderIsr;
 use state::{Partition, Replica};
 use topics::Topics;
 
-/// How a broker's last process ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Downfall {
-    /// It died; the page cache outlived it.
-    Process,
-    /// Its host lost power.
-    Power,
-    /// What it finds on its disk is not what it left there: the disk was wiped, is another's, or has failed.
-    Disk,
-}
-
 #[derive(Clone, Copy, Debug, Default)]
 struct Node {
-    boots: u32,
-    /// Since it died, until it listens again.
-    downfall: Option<Downfall>,
     /// Its disk lost something, and the controller has not registered it again.
     unproven: bool,
     /// Its disk is another one: what it had and does not open is not there.
     replaced: bool,
     /// Bits of its files have flipped: what it finds there is not what it wrote.
     rotten: bool,
+    /// Its process has ended, and the next one has not started.
+    down: bool,
 }
 
 /// What is known of the brokers' processes.
@@ -89,8 +78,12 @@ impl Nodes {
 #[derive(Clone, Debug, Default)]
 pub struct Replicas {
     topics: Topics,
-    /// Topics that were deleted once: what a consumer reads under such a name may be of an earlier one.
-    deleted: SortedSet<Arc<str>>,
+    /// The time of the present event, for the evidence that it leaves.
+    pub clock: Clock,
+    /// Some partition has dropped records.
+    any_drop: bool,
+    /// The partitions whose newest drop does not list its messages yet.
+    new_drops: Vec<TopicPartition>,
     nodes: Nodes,
     ineligible: Ineligible,
     /// Partitions whose leader's ISR is to be compared with the controller's.
@@ -179,7 +172,7 @@ impl Replicas {
             }
             Event::LogDirOffline { .. } => {
                 self.shutdowns.hear(node, event);
-                self.nodes.of(node).downfall = Some(Downfall::Disk);
+                self.log_dir_failed(node);
             }
             Event::Started { clean } => self.started(node, *clean),
             _ => {}
@@ -187,15 +180,21 @@ impl Replicas {
     }
 
     /// A topic is gone, and what is heard from now on is of another one of that name.
-    pub fn topic_deleted(&mut self, topic: &Arc<str>) {
+    pub fn topic_deleted(&mut self, topic: &str) {
         self.topics.remove(topic);
-        self.touched.retain(|at| at.topic != *topic);
-        self.deleted.insert(topic.clone());
+        self.touched.retain(|at| *at.topic != *topic);
     }
 
-    /// Whether a topic of this name was ever deleted.
-    pub fn was_deleted(&self, topic: &str) -> bool {
-        self.deleted.contains(topic)
+    /// Returns the known partitions of a topic, by number.
+    pub fn partitions(&self, topic: &str) -> &[Partition] {
+        self.topics.of(topic)
+    }
+
+    /// Returns the topics to which records were appended.
+    pub fn written_topics(&self) -> impl Iterator<Item = &str> {
+        let is_written =
+            |partitions: &[Partition]| partitions.iter().any(|partition| partition.leader_log.end > 0);
+        self.topics.iter().filter(move |(_, partitions)| is_written(partitions)).map(|(topic, _)| topic)
     }
 
     /// Something happened to a broker's process or disk, besides what is told with the methods below.
@@ -221,65 +220,9 @@ impl Replicas {
         self.shutdowns.registered(broker);
     }
 
-    /// A broker's process is gone: whatever it led, it leads no more.
-    pub fn process_gone(&mut self, node: i32) {
-        let known = self.nodes.of(node);
-        if known.rotten {
-            (known.unproven, known.downfall) = (true, Some(Downfall::Disk));
-        } else if known.downfall.is_none() {
-            known.downfall = Some(Downfall::Process);
-        }
-        known.boots += 1;
-        for partition in self.topics.values_mut() {
-            if let Some(replica) = partition.replicas.get_mut(&node) {
-                replica.leads = None;
-            }
-        }
-    }
-
-    /// A broker's disk lost what was not durable (`wiped`: everything). What is left is told when it starts again.
-    pub fn disk_lost(&mut self, node: i32, wiped: bool) {
-        let known = self.nodes.of(node);
-        known.unproven = true;
-        if wiped {
-            self.disk_changed(node);
-            let all = self.topics.all();
-            for at in all {
-                let partition = self.partition(&at);
-                partition.replicas.remove(&node);
-                let what = format!("broker-{node}'s disk was wiped");
-                let lost = no_committed_record_lost::shortened(partition, &what);
-                self.broken(&at, lost);
-            }
-        } else if known.downfall != Some(Downfall::Disk) {
-            known.downfall = Some(Downfall::Power);
-        }
-    }
-
-    /// A broker that is down has another disk: what it does not open when it starts is not there.
-    pub fn disk_replaced(&mut self, node: i32) {
-        self.disk_changed(node);
-        self.nodes.of(node).replaced = true;
-    }
-
-    /// What a broker that is down will find on its disk is not what it left there.
-    fn disk_changed(&mut self, node: i32) {
-        let known = self.nodes.of(node);
-        (known.unproven, known.downfall) = (true, Some(Downfall::Disk));
-    }
-
-    /// Bits of a broker's files have flipped.
-    pub fn rotten(&mut self, node: i32) {
-        let known = self.nodes.of(node);
-        known.rotten = true;
-        if known.downfall.is_some() {
-            self.disk_changed(node);
-        }
-    }
-
     /// A consumer has read the records of a partition below `to`.
     pub fn read(&mut self, at: &TopicPartition, to: i64) {
-        if self.deleted.contains(&at.topic) || self.topics.of(&at.topic).is_empty() {
+        if self.topics.of(&at.topic).is_empty() {
             return;
         }
         let broken = consistent_read::read(self.partition(at), to);
@@ -383,12 +326,18 @@ impl Replicas {
                 // A coordinator writes for its producers, and counts nothing for them.
                 let sequence = if at.topic.starts_with("__") { -1 } else { mark.sequence };
                 found(partition.producers.appended(node, &BatchMark { sequence, ..*mark }));
+                partition.leader_log.end = mark.last_offset + 1;
+            } else if as_leader {
+                self.any_drop |= losses::former_leader_advanced(partition, node, &self.clock);
             }
         }
     }
 
     fn truncated(&mut self, node: i32, at: &TopicPartition, to: i64) {
-        self.replica(node, at).truncate(to);
+        let partition = self.topics.partition(at);
+        let held = partition.held_by(node);
+        partition.replica(node).truncate(to);
+        losses::shortened(partition, node, held, None);
         self.shortened(node, at, || format!("broker-{node} truncated its log to {to}"));
     }
 
@@ -410,8 +359,10 @@ impl Replicas {
         replica.high_watermark = to;
         if as_leader && to <= log_end {
             found(strong_isr::advanced(partition, &self.nodes, node, to));
-            // A leader of an older epoch commits nothing any more.
-            if leads == partition.newest().map(|(epoch, _)| epoch) && to > partition.committed.end {
+            // Later leaders owe nothing to the high watermark of an older epoch.
+            if leads != partition.newest().map(|(epoch, _)| epoch) {
+                self.any_drop |= losses::former_leader_advanced(partition, node, &self.clock);
+            } else if to > partition.committed.end {
                 partition.committed.set(&partition.replicas[&node], to);
                 found(leader_candidate_completeness::committed(partition, &self.nodes));
             }
@@ -420,7 +371,7 @@ impl Replicas {
 
     fn became_leader(&mut self, node: i32, at: &TopicPartition, epoch: i32, start: i64, high_watermark: i64) {
         let mut found = Found::new();
-        let partition = self.partition(at);
+        let partition = self.topics.partition(at);
         let before = partition.newest();
         let replica = partition.replicas.entry(node).or_default();
         replica.leads = Some(epoch);
@@ -429,6 +380,12 @@ impl Replicas {
             replica.truncate(start);
         }
         replica.log_end = start;
+        if before.is_none_or(|(newest, _)| newest <= epoch)
+            && losses::took_over(partition, node, epoch, &self.clock)
+        {
+            self.any_drop = true;
+            self.new_drops.push(at.clone());
+        }
         found.extend(single_leader_per_epoch::became_leader(partition, node, epoch));
         if before.is_none_or(|(newest, _)| newest < epoch) {
             follow_producers(partition, node, before.map(|(_, leader)| leader), start);
@@ -444,6 +401,9 @@ impl Replicas {
         if to > partition.log_start {
             partition.log_start = to;
             partition.batches.forget_below(to);
+            if let Some(evidence) = &mut partition.evidence {
+                evidence.drops.forget_below(to);
+            }
         }
     }
 
@@ -457,64 +417,11 @@ impl Replicas {
         }
     }
 
-    /// A log was opened: what its broker found is compared with what it had, and is what it has from now on.
-    fn opened(&mut self, at: &TopicPartition, found: &Opened<'_>) {
-        let node = *self.nodes.of(found.node);
-        let partition = self.partition(at);
-        let (log_start, cleaned) = (partition.log_start, partition.cleaned);
-        let (before, deleted) = match partition.replicas.remove(&found.node) {
-            Some(before) if before.came_back => (None, Some(before)),
-            before => (before, None),
-        };
-        let broken = before.as_ref().zip(node.downfall).and_then(|(before, downfall)| match downfall {
-            Downfall::Process => recovery::opened(before, log_start, cleaned, found),
-            Downfall::Power => synced::opened(before, log_start, cleaned, found),
-            Downfall::Disk => None,
-        });
-        let mut replica = Replica { opened_in: node.boots, ..Replica::default() };
-        replica.epochs.extend(found.epochs.iter().filter(|(_, start)| *start < found.log_end));
-        replica.log_end = found.log_end;
-        if let Some(before) = &before {
-            replica.flushed = before.flushed.min(found.log_end);
-        }
-        partition.replicas.insert(found.node, replica);
-        self.broken(at, broken);
-        if before.is_some_and(|before| found.log_end < before.log_end) {
-            let (node, end) = (found.node, found.log_end);
-            self.shortened(node, at, || format!("broker-{node} found its log's end at {end}"));
-        }
-        if deleted.is_some_and(|deleted| found.log_end < deleted.log_end) {
-            let partition = self.topics.partition(at);
-            let candidate = leader_candidate_completeness::shortened(partition, &self.nodes, found.node);
-            self.broken(at, candidate);
-        }
-    }
-
     /// From here on a broker is held to what the controller says of it.
     fn registered(&mut self, node: i32) {
         if std::mem::take(&mut self.nodes.of(node).unproven) {
             self.returned.push(node);
         }
-    }
-
-    /// A broker listens: what it should have and did not open is not there.
-    fn started(&mut self, node: i32, clean: bool) {
-        let unmarked = self.shutdowns.started(node);
-        let marked = clean_mark::started(node, clean, unmarked);
-        self.breaches.extend(marked.map(|seen| seen.on(Subject::Node(node))));
-        let Node { boots, downfall, .. } = *self.nodes.of(node);
-        let replaced = std::mem::take(&mut self.nodes.of(node).replaced);
-        if replaced || matches!(downfall, Some(Downfall::Process | Downfall::Power)) {
-            for at in self.topics.all() {
-                let partition = self.partition(&at);
-                let hosts = partition.state.as_ref().is_some_and(|state| state.replicas.contains(&node));
-                let missing = partition.replicas.get(&node).is_some_and(|r| r.opened_in != boots);
-                if hosts && missing {
-                    self.opened(&at, &Opened { node, log_start: 0, log_end: 0, epochs: &[] });
-                }
-            }
-        }
-        self.nodes.of(node).downfall = None;
     }
 
     fn changed(&mut self, at: &TopicPartition, after: &PartitionState, reason: ChangeReason) {
@@ -538,7 +445,7 @@ impl Replicas {
             partition.unclean_epoch = Some(after.leader_epoch);
         }
         found.extend(leader_in_isr::changed(after));
-        partition.state = Some(after.clone());
+        (partition.state, partition.changed_at) = (Some(after.clone()), self.clock.now);
         found.extend(leader_candidate_completeness::changed(partition, &self.nodes));
         self.touched.push(at.clone());
         self.broken(at, found);

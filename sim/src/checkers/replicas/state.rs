@@ -6,6 +6,21 @@ use broker_core::event::{BatchMark, PartitionState};
 use wire::sorted::SortedMap;
 
 use super::contiguous_sequences::Producers;
+use super::losses::Evidence;
+use crate::checkers::evidence::clock::Moment;
+use crate::checkers::evidence::copies::DiskFault;
+use crate::world::SimTime;
+
+/// The way in which a broker's last process ended. A later variant can lose more.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Downfall {
+    /// The process ended, and the page cache survived.
+    Process,
+    /// The host lost power.
+    Power,
+    /// The disk was replaced, has failed, or has corrupt files.
+    Disk,
+}
 
 /// What is known of one replica.
 #[derive(Clone, Debug, Default)]
@@ -20,8 +35,12 @@ pub struct Replica {
     pub leads: Option<i32>,
     /// Its broker said that everything below is durable.
     pub flushed: i64,
-    /// The boot of its broker in which its log was opened.
-    pub opened_in: u32,
+    /// Set from the end of the broker's process until the log is opened again.
+    pub downfall: Option<Downfall>,
+    /// The disk fault since the log was last opened.
+    pub fault: Option<DiskFault>,
+    /// The end of the last process that had this log open.
+    pub closed: Option<Moment>,
     /// Its broker was taken away and came back. It may have deleted this log since, and then opens another one; if it heard
     /// of both at once, it goes on with this one.
     pub came_back: bool,
@@ -81,6 +100,18 @@ impl Prefix {
         self.end = end;
     }
 
+    /// Returns the offset up to which a replica has the same records. Records below `start` are not compared.
+    pub fn common_end(&self, replica: &Replica, start: i64) -> i64 {
+        let end = self.end.min(replica.log_end);
+        let epoch_at =
+            |epochs: &[(i32, i64)], offset: i64| above(epochs, offset).first().map(|(epoch, _)| *epoch);
+        let epoch_starts = self.epochs.iter().chain(&replica.epochs).map(|(_, offset)| start.max(*offset));
+        let differs = |offset: &i64| {
+            *offset < end && epoch_at(&self.epochs, *offset) != epoch_at(&replica.epochs, *offset)
+        };
+        epoch_starts.filter(differs).min().unwrap_or(end)
+    }
+
     /// Whether a replica has all of it that lies above `start`. With LogMatching, equal epochs up to an offset mean equal
     /// records up to it.
     pub fn is_in(&self, replica: &Replica, start: i64) -> bool {
@@ -111,6 +142,10 @@ pub struct Partition {
     pub batches: Batches,
     /// What was committed: a leader's high watermark passed it.
     pub committed: Prefix,
+    /// The log of the newest leader, including records that its disk has lost since.
+    pub leader_log: Prefix,
+    /// The faults, elections and dropped records; `None` while there are none.
+    pub evidence: Option<Box<Evidence>>,
     /// What consumers have read.
     pub read: Prefix,
     /// The producers in the newest leader's log.
@@ -123,6 +158,8 @@ pub struct Partition {
     pub leaders: SortedMap<i32, i32>,
     /// As the controller committed it last.
     pub state: Option<PartitionState>,
+    /// The time at which `state` was set.
+    pub changed_at: SimTime,
     /// A leader was elected uncleanly in this epoch: what it has is what there is.
     pub unclean_epoch: Option<i32>,
     /// That committed records are lost was told.
@@ -139,6 +176,14 @@ impl Partition {
     /// is wrong with it.
     pub fn first_missing(&self, end: i64) -> i64 {
         end.max(self.start()).min(self.committed.end - 1)
+    }
+
+    /// Returns an offset above all records that the partition has had.
+    pub fn highest_offset(&self) -> i64 {
+        let dropped = self.evidence.iter().flat_map(|evidence| evidence.drops.newest_first());
+        let ends =
+            self.replicas.values().map(|replica| replica.log_end).chain(dropped.map(|drop| drop.offsets.end));
+        ends.fold(self.leader_log.end, i64::max)
     }
 
     /// The newest leader epoch, and who leads in it.

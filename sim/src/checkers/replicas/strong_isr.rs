@@ -6,7 +6,7 @@
 
 use super::Nodes;
 use super::state::Partition;
-use crate::checkers::{Checker, Seen};
+use crate::checkers::{Checker, Detail, Seen};
 
 /// A leader moved its high watermark.
 pub fn advanced(partition: &Partition, nodes: &Nodes, leader: i32, high_watermark: i64) -> Option<Seen> {
@@ -22,7 +22,7 @@ pub fn advanced(partition: &Partition, nodes: &Nodes, leader: i32, high_watermar
     let end = partition.replicas.get(behind).map_or(0, |r| r.log_end);
     Some(Checker::StrongIsr.saw_at(end.min(high_watermark - 1), format!(
         "The leader broker-{leader} moved its high watermark to {high_watermark}. broker-{behind} is in the ISR, but its log ends at {end}."
-    )))
+    )).with(Detail::Replica(*behind)))
 }
 
 #[cfg(test)]

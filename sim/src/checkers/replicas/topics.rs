@@ -62,6 +62,11 @@ impl Topics {
         self.all.iter().flat_map(of_topic).collect()
     }
 
+    /// Returns each topic with its partitions.
+    pub fn iter(&self) -> impl Iterator<Item = (&str, &[Partition])> {
+        self.all.iter().map(|(topic, partitions)| (&**topic, partitions.as_slice()))
+    }
+
     /// What is known of all partitions.
     pub fn values_mut(&mut self) -> impl Iterator<Item = &mut Partition> {
         self.all.iter_mut().flat_map(|(_, partitions)| partitions)

@@ -60,6 +60,7 @@ mod tests {
         let mut replicas = told(&replicated());
         replicas.process_gone(2);
         replicas.hear(2, &started());
+        replicas.logs_loaded(2);
         assert!(names(&mut replicas).contains(&"RecoveryKeepsPromised"));
     }
 
@@ -67,11 +68,31 @@ mod tests {
     fn is_silent_on_a_log_that_an_older_disk_did_not_have() {
         let mut replicas = told(&replicated());
         replicas.process_gone(2);
-        replicas.disk_replaced(2);
+        replicas.disk_fault(2, fault(FaultKind::Stale));
         replicas.hear(2, &started());
+        replicas.logs_loaded(2);
         replicas.process_gone(2);
         replicas.hear(2, &started());
+        replicas.logs_loaded(2);
         assert!(!names(&mut replicas).contains(&"RecoveryKeepsPromised"));
+    }
+
+    #[test]
+    fn a_log_may_be_opened_after_its_broker_has_started() {
+        let loaded_late = |log_end, killed_again: bool| {
+            let mut replicas = told(&replicated());
+            replicas.process_gone(2);
+            replicas.hear(2, &started());
+            if killed_again {
+                replicas.process_gone(2);
+                replicas.hear(2, &started());
+            }
+            replicas.hear(2, &opened(log_end, &[(0, 0)]));
+            replicas.logs_loaded(2);
+            names(&mut replicas).contains(&"RecoveryKeepsPromised")
+        };
+        assert!(!loaded_late(10, false) && !loaded_late(10, true));
+        assert!(loaded_late(9, false) && loaded_late(9, true));
     }
 
     #[test]

@@ -37,7 +37,7 @@ mod tests {
         let mut replicas = told(&replicated());
         replicas.hear(2, &synced_to(flushed));
         replicas.process_gone(2);
-        replicas.disk_lost(2, false);
+        replicas.disk_fault(2, fault(FaultKind::PowerLoss));
         replicas.hear(2, &found);
         names(&mut replicas)
     }

@@ -113,9 +113,9 @@ pub async fn play(player: &mut Player, stage: &mut Stage, step: &Step, chaos: &C
         snapshots: SortedSet::new(),
     };
     player.in_chaos = true;
-    player.observer.judge.promise.covered(chaos.keep.min_isr && chaos.keep.quorum);
+    player.observer.judge.covered(chaos.keep.min_isr && chaos.keep.quorum);
     let played = show.go_on(player, stage).await;
-    player.observer.judge.promise.covered(false);
+    player.observer.judge.covered(false);
     player.in_chaos = false;
     player.chaoses += 1;
     player.not_kept.append(&mut show.watch.broken);

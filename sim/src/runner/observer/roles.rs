@@ -35,7 +35,9 @@ impl Observer {
         let role = ClientRole { who, of: place(&client.name) };
         if let ClientKind::Admin { words, .. } = &client.kind {
             self.may_reset(proc, words);
+            self.judge.settings.command(words);
         }
+        self.judge.groups.register(who.place, client);
         let group = match &client.kind {
             ClientKind::Consumer { group, .. } => group.as_deref(),
             ClientKind::Transactional { group, .. } => Some(group.as_str()),
@@ -68,6 +70,7 @@ impl Observer {
     /// A process of a command.
     pub fn command(&mut self, proc: ProcId, name: &str, words: &[String]) {
         self.may_reset(proc, words);
+        self.judge.settings.command(words);
         if words.iter().any(|word| word == "remove-controller") {
             self.voters_leave.push(proc);
         }

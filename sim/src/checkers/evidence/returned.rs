@@ -8,51 +8,41 @@
 use broker_core::event::PartitionState;
 use wire::sorted::{SortedMap, SortedSet};
 
-use super::{Breach, Checker, Subject};
-
 /// Where that has happened.
 #[derive(Clone, Debug, Default)]
 pub struct Returned {
     /// By partition: who has come back and is eligible for no other reason.
     eligible: SortedMap<(String, i32), SortedSet<i32>>,
-    /// Partitions that one of them has led.
-    led: SortedSet<(String, i32)>,
 }
 
 impl Returned {
-    /// The controller changed a partition.
-    pub fn changed(&mut self, topic: &str, partition: i32, before: &PartitionState, after: &PartitionState) {
+    /// Applies a change of a partition. Returns whether it elects such a replica.
+    pub fn changed(
+        &mut self,
+        topic: &str,
+        partition: i32,
+        before: &PartitionState,
+        after: &PartitionState,
+    ) -> bool {
         let stayed = |id: &&i32| before.elr.contains(id) && !before.replicas.contains(id);
         let back = after.replicas.iter().filter(|id| after.elr.contains(id)).filter(stayed);
         let mut eligible: SortedSet<i32> = back.copied().collect();
         if eligible.is_empty() && self.eligible.is_empty() {
-            return;
+            return false;
         }
         let at = (topic.to_owned(), partition);
         eligible.extend(self.eligible.remove(&at).into_iter().flatten());
-        if eligible.contains(&after.leader) {
-            self.led.insert(at.clone());
-        }
+        let elected = eligible.contains(&after.leader);
         eligible.retain(|id| after.elr.contains(id));
         if !eligible.is_empty() {
             self.eligible.insert(at, eligible);
         }
+        elected
     }
 
-    /// Whether a finding is about that, or about what was lost by it.
-    pub fn explains(&self, breach: &Breach) -> bool {
-        let Subject::Partition(topic, partition) = &breach.subject else { return false };
-        let at = (topic.clone(), *partition);
-        let may_be_elected = matches!(
-            breach.checker,
-            Checker::LeaderCandidateCompleteness | Checker::ReplicationQuorumSuperset
-        );
-        self.led.contains(&at) || may_be_elected && self.eligible.contains_key(&at)
-    }
-
-    /// Whether something of a topic was lost by it.
-    pub fn has_led(&self, topic: &str) -> bool {
-        self.led.iter().any(|(led, _)| led == topic)
+    /// Returns the replicas of a partition that are in the ELR only for this reason.
+    pub fn eligible(&self, topic: &str, partition: i32) -> impl Iterator<Item = i32> {
+        self.eligible.get(&(topic.to_owned(), partition)).into_iter().flatten().copied()
     }
 }
 
@@ -72,14 +62,12 @@ mod tests {
         }
     }
 
-    /// Whether a candidate without everything, and a loss, are explained after these changes.
+    /// Returns whether broker 2 is eligible for this reason after the changes, and whether one of them elected it.
     fn explained(story: &[PartitionState]) -> (bool, bool) {
         let mut returned = Returned::default();
-        story.windows(2).for_each(|two| returned.changed("t", 1, &two[0], &two[1]));
-        let found = |checker: Checker| checker.saw(String::new()).on_partition("t", 1);
-        assert!(!returned.explains(&Checker::LostWrite.saw(String::new()).on_partition("t", 0)));
-        assert_eq!(returned.has_led("t"), returned.explains(&found(Checker::LostWrite)));
-        (returned.explains(&found(Checker::LeaderCandidateCompleteness)), returned.has_led("t"))
+        let elections = story.windows(2).filter(|two| returned.changed("t", 1, &two[0], &two[1])).count();
+        assert_eq!(returned.eligible("t", 0).count(), 0);
+        (returned.eligible("t", 1).eq([2]), elections > 0)
     }
 
     #[test]
@@ -89,7 +77,7 @@ mod tests {
         assert_eq!(explained(&[removed.clone(), back.clone()]), (true, false));
         assert_eq!(
             explained(&[removed.clone(), back.clone(), state(2, &[1, 2], &[2], &[1, 3])]),
-            (true, true)
+            (false, true)
         );
         // It has caught up.
         assert_eq!(explained(&[removed, back, state(1, &[1, 2], &[1, 2], &[])]), (false, false));

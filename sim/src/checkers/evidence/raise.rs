@@ -10,7 +10,6 @@ use broker_core::metadata::ResourceType;
 use broker_core::node::Node;
 use wire::sorted::{SortedMap, SortedSet};
 
-use super::{Breach, Subject};
 use crate::world::SimTime;
 
 /// The setting.
@@ -44,6 +43,7 @@ impl Raise {
     pub fn topic_deleted(&mut self, topic: &str) {
         self.latest.remove(topic);
         self.unheard.remove(topic);
+        self.raced.retain(|(raced, _), _| raced != topic);
     }
 
     /// Looks at what nodes know now.
@@ -94,17 +94,9 @@ impl Raise {
         [topic, ""].iter().any(|of| self.unheard.get(*of).is_some_and(|nodes| nodes.contains_key(&broker)))
     }
 
-    /// Whether that has let something be committed too early in one of a topic's partitions.
-    pub fn has_raced(&self, topic: &str) -> bool {
-        self.raced.keys().any(|(raced, _)| raced == topic)
-    }
-
-    /// Whether what was committed too early is what a finding is about. Where the end of a transaction was lost, its
-    /// records lie anywhere before it: then `anywhere` in the partition counts.
-    pub fn explains(&self, breach: &Breach, anywhere: bool) -> bool {
-        let Subject::Partition(topic, partition) = &breach.subject else { return false };
-        let Some(raced) = self.raced.get(&(topic.clone(), *partition)) else { return false };
-        anywhere || breach.offset.is_none_or(|offset| raced.contains(&offset))
+    /// Returns whether the record at an offset was committed by a value that the controller no longer had.
+    pub fn has_raced(&self, topic: &str, partition: i32, offset: i64) -> bool {
+        self.raced.get(&(topic.to_owned(), partition)).is_some_and(|raced| raced.contains(&offset))
     }
 }
 
@@ -117,7 +109,6 @@ fn told(known: &mut SortedMap<i32, Option<SimTime>>, at: SimTime, unaware: &Sort
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checkers::Checker;
 
     #[test]
     fn who_has_heard_of_it_answers_for_itself_once_its_step_is_over() {
@@ -152,15 +143,10 @@ mod tests {
         let mut raise = Raise::default();
         raise.raced("t", 1, 12, 12);
         raise.raced("t", 1, 12, 15);
-        let lost =
-            |partition, offset| Checker::LostWrite.saw_at(offset, String::new()).on_partition("t", partition);
         for (partition, offset, explained) in
             [(1, 12, true), (1, 14, true), (1, 11, false), (1, 15, false), (0, 12, false)]
         {
-            assert_eq!(raise.explains(&lost(partition, offset), false), explained, "{partition} {offset}");
+            assert_eq!(raise.has_raced("t", partition, offset), explained, "{partition} {offset}");
         }
-        assert!(raise.explains(&lost(1, 3), true), "the end of its transaction may be what was lost");
-        assert!(raise.explains(&Checker::StrongIsr.saw(String::new()).on_partition("t", 1), false));
-        assert!(raise.has_raced("t") && !raise.has_raced("u"));
     }
 }

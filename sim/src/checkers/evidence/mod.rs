@@ -1,0 +1,47 @@
+//! Evidence for exemptions: what must have happened to a record before a finding about it is not a broken guarantee.
+//!
+//! A setting alone exempts nothing, and neither does a fault. An exemption names the events that affected the very record,
+//! offset or vote of the finding, and the report prints them. The modules here collect those events;
+//! `sim/src/checkers/judge/exemptions.rs` matches findings against them. Mutants get no exemption of their own.
+//!
+//! Evidence is added by faults, elections and retries, never by the passing of time. Evidence about records is removed
+//! when retention deletes them.
+
+pub mod absence;
+pub mod clock;
+pub mod copies;
+pub mod deletions;
+pub mod drops;
+pub mod raise;
+pub mod resends;
+pub mod returned;
+pub mod settings;
+pub mod topology;
+pub mod voters;
+
+use super::Excuse;
+
+/// The reason why a finding is not a broken guarantee.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Exemption {
+    /// The kind of cause.
+    pub excuse: Excuse,
+    /// The events that show this cause for the record of the finding, as sentences.
+    pub evidence: String,
+}
+
+impl Excuse {
+    /// Returns an exemption of this kind.
+    pub fn because(self, evidence: String) -> Exemption {
+        Exemption { excuse: self, evidence }
+    }
+}
+
+impl Exemption {
+    /// Appends a sentence that links the cause to the finding.
+    pub fn and(mut self, sentence: &str) -> Exemption {
+        self.evidence.push(' ');
+        self.evidence.push_str(sentence);
+        self
+    }
+}

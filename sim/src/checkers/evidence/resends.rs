@@ -1,0 +1,194 @@
+//! Messages that were sent or consumed more than once: the evidence for duplicates and for positions that jump.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
+use std::sync::Arc;
+
+use client::ResetReason;
+use wire::sorted::{SortedMap, SortedSet};
+
+use super::Exemption;
+use super::clock::Moment;
+use crate::checkers::history::{Bits, Message, PartitionIndex};
+use crate::world::SimTime;
+
+/// The number of resets that are kept for a consumer and a partition. The next poll follows its reset at once.
+const KEPT_RESETS: usize = 4;
+
+/// Messages of an idempotent producer that a leader could not recognize when they arrived again.
+#[derive(Clone, Debug)]
+pub struct Unrecognized {
+    /// The partition.
+    pub partition: PartitionIndex,
+    /// The first of the messages.
+    pub first: Message,
+    /// Messages that the producer created later are not affected.
+    pub until: Moment,
+    /// The reason why the leader had no state for them.
+    pub exemption: Exemption,
+}
+
+/// A change of a consumer's position that the log forced on it.
+#[derive(Clone, Copy, Debug)]
+pub struct Reset {
+    /// The position before.
+    pub from: i64,
+    /// The position after.
+    pub to: i64,
+    /// `OutOfRange` or `Truncation`.
+    pub reason: ResetReason,
+    /// The time of the reset.
+    pub at: SimTime,
+}
+
+/// The retries, commands and resets of a run.
+#[derive(Clone, Debug, Default)]
+pub struct Resends {
+    /// By producer: the messages that it sent more than once.
+    retried: Vec<Bits>,
+    unrecognized: Vec<Unrecognized>,
+    /// The offsets that were acknowledged to commands, as ends by partition and start.
+    by_command: BTreeMap<(PartitionIndex, i64), i64>,
+    /// Topics to which a command sent records without learning their offsets.
+    by_command_unplaced: SortedSet<Arc<str>>,
+    resets: BTreeMap<(usize, PartitionIndex), VecDeque<Reset>>,
+    /// By group and topic: the last event of each kind that made the group consume the topic's records again.
+    rereads: SortedMap<(Arc<str>, Arc<str>), Vec<(Moment, Exemption)>>,
+}
+
+impl Resends {
+    /// Records that a producer will send these messages again.
+    pub fn retried(&mut self, producer: u32, numbers: impl Iterator<Item = u32>) {
+        let index = producer as usize;
+        if index >= self.retried.len() {
+            self.retried.resize_with(index + 1, Bits::default);
+        }
+        numbers.for_each(|number| _ = self.retried[index].add(number));
+    }
+
+    /// Returns whether the producer sent this message more than once.
+    pub fn was_retried(&self, message: Message) -> bool {
+        self.retried.get(message.client as usize).is_some_and(|bits| bits.has(message.number))
+    }
+
+    /// Records messages that a leader could not recognize.
+    pub fn add_unrecognized(&mut self, new: Unrecognized) {
+        let is_same = |known: &&mut Unrecognized| {
+            (known.partition, known.first.client, known.exemption.excuse)
+                == (new.partition, new.first.client, new.exemption.excuse)
+                && known.until.follows(new.first)
+        };
+        match self.unrecognized.iter_mut().rfind(is_same) {
+            Some(known) => {
+                known.first = known.first.min(new.first);
+                if new.until.at > known.until.at {
+                    known.until = new.until;
+                }
+            }
+            None => self.unrecognized.push(new),
+        }
+    }
+
+    /// Returns why a leader did not recognize a retried message; in any partition if none is given.
+    pub fn why_unrecognized(
+        &self,
+        message: Message,
+        partition: Option<PartitionIndex>,
+    ) -> Option<&Exemption> {
+        let covers = |known: &&Unrecognized| {
+            partition.is_none_or(|partition| partition == known.partition)
+                && known.first.client == message.client
+                && known.first.number <= message.number
+                && known.until.follows(message)
+        };
+        self.unrecognized.iter().rfind(covers).map(|known| &known.exemption)
+    }
+
+    /// Records the offsets at which a command's records were acknowledged.
+    pub fn acked_to_command(&mut self, at: PartitionIndex, offsets: Range<i64>) {
+        match self.by_command.range_mut((at, i64::MIN)..=(at, offsets.start)).next_back() {
+            Some((_, end)) if *end >= offsets.start => *end = offsets.end.max(*end),
+            _ => _ = self.by_command.insert((at, offsets.start), offsets.end),
+        }
+    }
+
+    /// Records that a command's records may be in a topic at unknown offsets.
+    pub fn unplaced_by_command(&mut self, topic: &Arc<str>) {
+        self.by_command_unplaced.insert(topic.clone());
+    }
+
+    /// Returns the offsets that were acknowledged to commands.
+    pub fn command_offsets(&self) -> impl Iterator<Item = (PartitionIndex, Range<i64>)> {
+        self.by_command.iter().map(|((at, start), end)| (*at, *start..*end))
+    }
+
+    /// Returns whether a command's records may be in a topic at unknown offsets.
+    pub fn has_unplaced_command_records(&self, topic: &str) -> bool {
+        self.by_command_unplaced.contains(topic)
+    }
+
+    /// Records a reset of a consumer's position.
+    pub fn reset(&mut self, client: usize, at: PartitionIndex, reset: Reset) {
+        let resets = self.resets.entry((client, at)).or_default();
+        resets.push_front(reset);
+        resets.truncate(KEPT_RESETS);
+    }
+
+    /// Returns a consumer's recent resets in a partition, newest first.
+    pub fn resets(&self, client: usize, at: PartitionIndex) -> impl Iterator<Item = &Reset> {
+        self.resets.get(&(client, at)).into_iter().flatten()
+    }
+
+    /// Records that a group will consume records of a topic again.
+    pub fn reread(&mut self, group: Arc<str>, topic: Arc<str>, now: Moment, exemption: Exemption) {
+        let known = self.rereads.entry((group, topic)).or_default();
+        known.retain(|(_, earlier)| earlier.excuse != exemption.excuse);
+        known.push((now, exemption));
+    }
+
+    /// Returns the reasons why a group may have consumed a message twice, oldest first. An unknown message counts as old.
+    pub fn why_reread(
+        &self,
+        group: &str,
+        topic: &str,
+        message: Option<Message>,
+    ) -> impl Iterator<Item = &Exemption> {
+        let known = self.rereads.get(&(group.into(), topic.into())).into_iter().flatten();
+        known
+            .filter(move |(moment, _)| message.is_none_or(|message| moment.follows(message)))
+            .map(|(_, why)| why)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::checkers::Excuse;
+    use crate::checkers::evidence::clock::Clock;
+    use crate::checkers::history::History;
+
+    #[test]
+    fn only_messages_between_the_refused_batch_and_the_restart_are_unrecognized() {
+        let (mut resends, mut clock, mut history) =
+            (Resends::default(), Clock::default(), History::default());
+        let (partition, other) = (history.partition("t", 0), history.partition("t", 1));
+        clock.created(0, 20);
+        clock.created(1, 20);
+        let exemption = Excuse::LastBatchOnly.because(String::new());
+        let first = Message { client: 0, number: 10 };
+        resends.add_unrecognized(Unrecognized { partition, first, until: clock.moment(), exemption });
+        let covered =
+            |client, number, at| resends.why_unrecognized(Message { client, number }, Some(at)).is_some();
+        assert!(covered(0, 10, partition) && covered(0, 19, partition));
+        assert!(!covered(0, 9, partition) && !covered(0, 20, partition));
+        assert!(!covered(1, 15, partition) && !covered(0, 15, other));
+    }
+
+    #[test]
+    fn adjacent_batches_of_commands_are_one_range() {
+        let mut resends = Resends::default();
+        let at = History::default().partition("t", 0);
+        [0..5, 5..9, 12..13].into_iter().for_each(|offsets| resends.acked_to_command(at, offsets));
+        assert_eq!(resends.command_offsets().map(|(_, offsets)| offsets).collect::<Vec<_>>(), [0..9, 12..13]);
+    }
+}

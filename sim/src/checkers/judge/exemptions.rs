@@ -1,0 +1,216 @@
+//! Decides for each finding whether there is evidence that exempts it.
+//!
+//! Every rule starts from the record, replica or vote of the finding and looks for the events that affected it. The
+//! submodules have the rules for each group of checkers; this file has the questions that they share.
+
+mod duplicates;
+mod groups;
+mod messages;
+mod replicas;
+mod transactions;
+
+use broker_core::coordinator::partition_for;
+
+use super::Judge;
+use crate::checkers::evidence::Exemption;
+use crate::checkers::evidence::clock::Clock;
+use crate::checkers::evidence::copies::{Durability, FaultKind};
+use crate::checkers::evidence::drops::Dropped;
+use crate::checkers::history::{Message, PartitionIndex};
+use crate::checkers::replicas::losses::Evidence;
+use crate::checkers::replicas::state::Partition;
+use crate::checkers::{Breach, Cause, Checker, Detail, Excuse, Subject};
+
+/// A partition, with all that the judge knows.
+#[derive(Clone, Copy)]
+pub(super) struct PartitionView<'a> {
+    judge: &'a Judge,
+    topic: &'a str,
+    partition: i32,
+}
+
+impl Judge {
+    /// Returns why a finding is not a broken guarantee; `None` if it is one.
+    pub(super) fn exemption(&self, breach: &Breach) -> Option<Exemption> {
+        if let Cause::Allowed(excuse) = breach.cause {
+            return Some(excuse.because(checker_evidence(excuse).to_owned()));
+        }
+        match &breach.subject {
+            Subject::Partition(topic, partition) => self.view(topic, *partition).exemption(breach),
+            Subject::Quorum => self.quorum_exemption(breach),
+            Subject::Node(_) => None,
+        }
+    }
+
+    pub(super) fn view<'a>(&'a self, topic: &'a str, partition: i32) -> PartitionView<'a> {
+        PartitionView { judge: self, topic, partition }
+    }
+
+    fn quorum_exemption(&self, breach: &Breach) -> Option<Exemption> {
+        let (voters, clock) = (&self.voters, &self.replicas.clock);
+        match (breach.checker, &breach.detail) {
+            (Checker::CommittedMetadataNeverLost, _) => voters.why_lost(breach.offset?, clock),
+            (Checker::ElectionSafety, Detail::Epoch(epoch)) => voters.why_elected_twice(*epoch, clock),
+            (Checker::OneVotePerEpoch, Detail::Vote { voter, epoch }) => {
+                voters.why_vote_forgotten(*voter, *epoch, clock)
+            }
+            (Checker::MetadataLogMatching, Detail::Epoch(epoch)) => {
+                voters.why_elected_twice(*epoch, clock).or_else(|| voters.why_corrupt(breach.offset?, clock))
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns the loss of committed records in the partition of an internal topic that stores the state of `key`.
+    fn coordinator_loss(
+        &self,
+        topic: &str,
+        key: &str,
+        matters: impl Fn(&Dropped) -> bool,
+    ) -> Option<Exemption> {
+        let count = self.replicas.partitions(topic).len() as i32;
+        let partition = (count > 0).then(|| partition_for(key, count))?;
+        let loss = self.view(topic, partition).committed_loss(matters)?;
+        Some(loss.and(&format!("This was in {topic}-{partition}, which stores the state of {key}.")))
+    }
+
+    /// Returns whether a fault or an allowed election has affected the replicas of a partition.
+    pub fn has_damaged_replicas(&self, topic: &str, partition: i32) -> bool {
+        let view = self.view(topic, partition);
+        let Some(Evidence { copies, .. }) = view.evidence() else { return false };
+        copies.faults.iter().any(|known| !known.fault.covered)
+            || !copies.elections.is_empty()
+            || copies.metadata_loss.is_some()
+            || view.committed_loss(|_| true).is_some()
+    }
+}
+
+impl<'a> PartitionView<'a> {
+    fn exemption(self, breach: &Breach) -> Option<Exemption> {
+        use Checker::*;
+        match (breach.checker, &breach.detail, breach.offset) {
+            (_, Detail::Transaction(outcome), Some(offset)) => {
+                self.transaction(breach.checker, offset, outcome)
+            }
+            (_, Detail::OpenTransaction(producer_id), Some(offset)) => self.hanging(*producer_id, offset),
+            (LostWrite, Detail::Message(message), offset) => self.lost_write(*message, offset),
+            (Duplicate, Detail::Message(message), Some(offset)) => self.duplicate(*message, offset),
+            (Unseen, ..) => Some(self.unreadable()),
+            (_, Detail::TwoMessages(first, second), Some(offset)) => {
+                self.reused_offset(offset, [*first, *second])
+            }
+            (_, Detail::Order { message, other }, Some(offset)) => {
+                self.wrong_order([(*message, offset), *other])
+            }
+            (_, Detail::Poll { client, last, next }, Some(offset)) => {
+                let between_polls = matches!(breach.checker, PollSkip | NonmonotonicPoll);
+                self.jump(between_polls.then_some(*client), *last, *next, offset)
+            }
+            (_, Detail::Batch { producer_id, previous }, Some(offset)) => {
+                self.sequence(breach.checker, *producer_id, *previous, offset)
+            }
+            (_, Detail::Group { group, since, previous }, offset) => match breach.checker {
+                ExactlyOnce => self.consumed_twice(group, offset?),
+                CommittedOffsetMonotonic => self.commit_went_back(group, *since, offset?..(*previous)?),
+                _ => self.owned_twice(group, *since),
+            },
+            _ => self.replica_invariant(breach),
+        }
+    }
+
+    fn clock(self) -> &'a Clock {
+        &self.judge.replicas.clock
+    }
+
+    fn state(self) -> Option<&'a Partition> {
+        self.judge.replicas.partitions(self.topic).get(self.partition as usize)
+    }
+
+    fn evidence(self) -> Option<&'a Evidence> {
+        self.state()?.evidence.as_deref()
+    }
+
+    fn place(self) -> Option<PartitionIndex> {
+        self.judge.history.find(self.topic, self.partition)
+    }
+
+    fn message_at(self, offset: i64) -> Option<Message> {
+        self.judge.history.message_at(self.place()?, offset)
+    }
+
+    fn durability(self) -> Durability {
+        let replicas = self.state().and_then(|known| known.state.as_ref()).map(|state| state.replicas.len());
+        self.judge.settings.durability(self.topic, replicas.unwrap_or(usize::MAX))
+    }
+
+    /// Returns the drops, newest first.
+    fn drops(self) -> impl Iterator<Item = &'a Dropped> + Clone {
+        self.evidence().into_iter().flat_map(|evidence| evidence.drops.newest_first())
+    }
+
+    /// Returns why a drop may have removed the committed record at `offset`.
+    fn why_dropped(self, dropped: &Dropped, offset: i64) -> Option<Exemption> {
+        if !dropped.committed().contains(&offset) {
+            return None;
+        }
+        let takeover = &dropped.takeover;
+        let missing = takeover.copies.why_missing(takeover.leader, offset, self.durability(), self.clock());
+        missing.or_else(|| self.committed_too_early(offset))
+    }
+
+    /// Returns why a committed record at `offset` may have been dropped.
+    fn committed_loss_at(self, offset: i64) -> Option<Exemption> {
+        self.drops().find_map(|dropped| self.why_dropped(dropped, offset))
+    }
+
+    /// Returns the newest allowed loss of committed records among the drops that matter.
+    fn committed_loss(self, matters: impl Fn(&Dropped) -> bool) -> Option<Exemption> {
+        let mut drops = self.drops().filter(|dropped| matters(dropped));
+        drops.find_map(|dropped| self.why_dropped(dropped, dropped.committed().end - 1))
+    }
+
+    fn committed_too_early(self, offset: i64) -> Option<Exemption> {
+        self.judge.raise.has_raced(self.topic, self.partition, offset).then(|| {
+            Excuse::MinIsrRaised.because(format!(
+                "The leader committed offset {offset} by the old min.insync.replicas, while the controller kept replicas eligible by the new one."
+            ))
+        })
+    }
+
+    /// Returns the exemption for a record that a leader may have served from a corrupt file.
+    fn corrupt_on_leader(self, offset: i64) -> Option<Exemption> {
+        let mut faults = self.evidence()?.copies.faults.iter();
+        let flip = faults.find(|f| f.fault.kind == FaultKind::Flipped && f.led && offset < f.log_end)?;
+        Some(Excuse::FlippedBit.because(format!(
+            "broker-{} held offset {offset} when its files got {}, and has served them as the leader.",
+            flip.broker,
+            flip.fault.describe(self.clock())
+        )))
+    }
+
+    /// Returns the exemption for a record of a deleted topic of this name.
+    fn in_deleted_topic(self, offset: i64, message: Option<Message>) -> Option<Exemption> {
+        let deletion = self.judge.deletions.of(self.topic)?;
+        deletion
+            .may_have_held(self.partition, offset, message)
+            .then(|| deletion.exemption(self.topic, self.clock()))
+    }
+}
+
+/// Returns the evidence for a cause that the checker has seen itself, in the events of the finding.
+fn checker_evidence(excuse: Excuse) -> &'static str {
+    match excuse {
+        Excuse::ReadsUncommitted => "The consumer that read the record has isolation.level=read_uncommitted.",
+        Excuse::SharedInstance => "One of the two members has the same group.instance.id as another process.",
+        Excuse::OutdatedAssignment => {
+            "One of the two members took the partition from an assignment that had been replaced while it committed."
+        }
+        Excuse::LateCommit => {
+            "A member had committed this lower offset before, and had received no response."
+        }
+        Excuse::OffsetsExpired => {
+            "The group's committed offset expired after this record was first consumed."
+        }
+        other => other.words(),
+    }
+}

@@ -1,0 +1,108 @@
+//! Exemptions for transactions that are lost, torn, read although aborted, or never ended.
+
+use broker_core::coordinator::TRANSACTION_TOPIC;
+
+use super::PartitionView;
+use crate::checkers::evidence::Exemption;
+use crate::checkers::judge::Judge;
+use crate::checkers::transactions::{Fate, Outcome};
+use crate::checkers::{Checker, Excuse};
+use crate::world::SimTime;
+
+impl Judge {
+    /// Returns whether the coordinator of a producer has lost committed state, so that it may never end its transaction.
+    pub fn lost_transaction_state(&self, producer_id: i64) -> bool {
+        let id = self.transactions.id_of(producer_id);
+        id.is_some_and(|id| self.transaction_log_loss(id, SimTime::ZERO).is_some())
+    }
+
+    fn transaction_log_loss(&self, id: &str, since: SimTime) -> Option<Exemption> {
+        self.coordinator_loss(TRANSACTION_TOPIC, id, |dropped| dropped.until.at >= since)
+    }
+}
+
+impl PartitionView<'_> {
+    pub(super) fn transaction(self, checker: Checker, offset: i64, outcome: &Outcome) -> Option<Exemption> {
+        let ended_by_another = || {
+            let commits = outcome.marker?.1;
+            let contradicts = match checker {
+                Checker::TornTransaction => !commits,
+                Checker::PrecommittedRead => commits,
+                _ => false,
+            };
+            self.shared_epoch(outcome).filter(|_| contradicts)
+        };
+        let deleted = || {
+            let deletion =
+                self.judge.deletions.of(self.topic).filter(|deletion| outcome.began <= deletion.until.at);
+            deletion.and_then(|_| self.in_deleted_topic(offset, None))
+        };
+        ended_by_another().or_else(|| self.wrong_end(offset, outcome)).or_else(deleted)
+    }
+
+    /// Returns why the log may disagree with the program about the end of the record at `offset`.
+    pub(super) fn wrong_end(self, offset: i64, outcome: &Outcome) -> Option<Exemption> {
+        let marker = outcome.marker.map_or(i64::MAX, |(offset, _)| offset);
+        let contradicts = matches!(
+            (outcome.fate, outcome.marker),
+            (Fate::Aborted, Some((_, true))) | (Fate::Committed, Some((_, false)))
+        );
+        // The drop took the record itself, or the marker that ended it.
+        let dropped = || {
+            self.committed_loss(|dropped| {
+                let committed = dropped.committed();
+                dropped.until.at >= outcome.began && offset < committed.end && committed.start <= marker
+            })
+        };
+        (self.shared_epoch(outcome).filter(|_| contradicts))
+            .or_else(dropped)
+            .or_else(|| self.marker_deleted(offset))
+            .or_else(|| self.judge.transaction_log_loss(&outcome.id, outcome.since))
+            .or_else(|| self.corrupt_on_leader(offset))
+    }
+
+    /// Exempts a transaction that has been open since `offset` and that no coordinator knows.
+    pub(super) fn hanging(self, producer_id: i64, offset: i64) -> Option<Exemption> {
+        let (judge, settings) = (self.judge, &self.judge.settings);
+        let outcome = self.place().and_then(|at| judge.transactions.outcome(at, offset));
+        let (began, since) =
+            outcome.as_ref().map_or_else(Default::default, |outcome| (outcome.began, outcome.since));
+        // Without verification a leader accepts a batch that its producer has given up (KIP-890).
+        let late =
+            outcome.is_none() && settings.shared_transaction_epochs && !settings.verifies_transactions();
+        let unverified = late.then(|| {
+            Excuse::Unverified.because(format!(
+                "The batch at offset {offset} was never acknowledged. The leader appended it without asking the coordinator whether its transaction was open."
+            ))
+        });
+        unverified
+            .or_else(|| self.marker_deleted(offset))
+            .or_else(|| {
+                self.committed_loss(|dropped| dropped.until.at >= began && offset < dropped.committed().end)
+            })
+            .or_else(|| judge.transaction_log_loss(judge.transactions.id_of(producer_id)?, since))
+            .or_else(|| self.corrupt_on_leader(offset))
+    }
+
+    /// Below `transaction.version` 2 a producer keeps its epoch, so a late request can end its next transaction.
+    fn shared_epoch(self, outcome: &Outcome) -> Option<Exemption> {
+        let (offset, commits) = outcome.marker.filter(|_| self.judge.settings.shared_transaction_epochs)?;
+        Some(Excuse::OneEpoch.because(format!(
+            "The marker at offset {offset} {} the record against the outcome of its transaction. Below transaction.version 2, a late request of {} can end its next transaction.",
+            if commits { "committed" } else { "aborted" },
+            outcome.id
+        )))
+    }
+
+    /// Returns the exemption for a record whose marker was compacted away before a replica had fetched it.
+    fn marker_deleted(self, offset: i64) -> Option<Exemption> {
+        let settings = &self.judge.settings;
+        let away = self.judge.absence.longest(self.topic, self.partition, Some(offset))?;
+        let retention = settings.marker_retention_ms(self.topic);
+        (away + settings.replica_lag_ms() >= retention).then(|| {
+            Excuse::MarkersDeleted.because(format!(
+                "A replica had been out of the ISR for {away} ms when the others compacted offset {offset}, and delete.retention.ms is {retention}."
+            ))
+        })
+    }
+}

@@ -1,0 +1,128 @@
+//! Collects the evidence that faults and elections provide.
+
+use broker_core::event::{PartitionState, TopicPartition};
+
+use super::Judge;
+use crate::checkers::evidence::copies::{DiskFault, Election, FaultKind};
+use crate::checkers::replicas::was_unclean;
+use crate::world::{ProcEvent, SimTime};
+
+const METADATA_TOPIC: &str = "__cluster_metadata";
+
+impl Judge {
+    /// Sets whether the following faults are chosen so that `min.insync.replicas` and the quorum keep all data.
+    pub fn covered(&mut self, covered: bool) {
+        self.covered = covered;
+    }
+
+    /// Records an event of a node's process or disk. `lied`: its host has reported syncs that wrote nothing.
+    pub fn node_process(&mut self, id: i32, event: &ProcEvent, lied: bool) {
+        self.replicas.process_event(id, event);
+        match event {
+            ProcEvent::Running => self.quorum.process_started(id),
+            ProcEvent::Killed | ProcEvent::Exited { .. } | ProcEvent::Halted { .. } => self.process_gone(id),
+            ProcEvent::PowerLost { .. } => {
+                self.process_gone(id);
+                self.quorum.power_lost(id);
+                self.disk_fault(id, if lied { FaultKind::LyingSyncs } else { FaultKind::PowerLoss });
+            }
+            ProcEvent::Wiped => {
+                self.quorum.wiped(id);
+                self.disk_fault(id, FaultKind::Wiped);
+            }
+            ProcEvent::Restored { .. } => {
+                self.quorum.wiped(id);
+                self.disk_fault(id, FaultKind::Stale);
+            }
+            _ => {}
+        }
+    }
+
+    fn process_gone(&mut self, id: i32) {
+        self.loading.remove(&id);
+        self.replicas.process_gone(id);
+    }
+
+    fn disk_fault(&mut self, id: i32, kind: FaultKind) {
+        // Chaos does not know what a lying disk has lost.
+        let covered = self.covered && kind != FaultKind::LyingSyncs;
+        let fault = DiskFault { kind, at: self.replicas.clock.now, covered };
+        self.replicas.disk_fault(id, fault);
+        self.voters.fault(id, fault);
+    }
+
+    /// Records a flipped bit in the file at `path` of a node.
+    pub fn bit_flipped(&mut self, id: i32, path: &str) {
+        let fault = DiskFault { kind: FaultKind::Flipped, at: self.replicas.clock.now, covered: false };
+        match partition_of_file(path) {
+            Some(at) if &*at.topic == METADATA_TOPIC => {
+                self.quorum.disk_lost(id);
+                self.voters.fault(id, fault);
+            }
+            at => self.replicas.bit_flipped(id, at.as_ref(), fault),
+        }
+    }
+
+    /// Records a committed change of a partition, as an event or a new controller's image has it.
+    pub fn changed(
+        &mut self,
+        at: SimTime,
+        partition: &TopicPartition,
+        before: Option<&PartitionState>,
+        after: &PartitionState,
+    ) {
+        let Some(before) = before else { return };
+        let (topic, number) = (&*partition.topic, partition.partition);
+        if let Some(elections) = &mut self.unclean_on_real_nodes {
+            if was_unclean(before, after) {
+                elections.insert((topic.to_owned(), number), self.replicas.clock.moment());
+            }
+            return;
+        }
+        self.absence.changed(at, topic, number, before, after);
+        let unclean = was_unclean(before, after);
+        let none_eligible = before.isr.is_empty() && before.elr.is_empty();
+        let election = Election {
+            broker: after.leader,
+            epoch: after.leader_epoch,
+            at,
+            allowed_by: unclean.then(|| self.settings.unclean_election_allowed_by(topic, number)).flatten(),
+            last_known_leader: unclean && none_eligible && before.last_known_elr.contains(&after.leader),
+            stayed_eligible: self.returned.changed(topic, number, before, after),
+        };
+        if election.allowed_by.is_some() || election.last_known_leader || election.stayed_eligible {
+            self.replicas.partition_mut(partition).evidence_mut().copies.elections.push(election);
+        }
+    }
+
+    /// Checks whether a controller's state of a partition is older than one that was committed before.
+    pub(super) fn check_for_lost_metadata(&mut self, at: &TopicPartition, state: &PartitionState) {
+        let Some(partition) = self.replicas.partitions(&at.topic).get(at.partition as usize) else { return };
+        let went_back =
+            |known: &PartitionState| state.partition_epoch <= known.partition_epoch && known != state;
+        if !partition.state.as_ref().is_some_and(went_back) {
+            return;
+        }
+        if let Some(exemption) = self.voters.why_lost_since(partition.changed_at, &self.replicas.clock) {
+            self.replicas.partition_mut(at).evidence_mut().copies.metadata_loss = Some(exemption);
+        }
+    }
+}
+
+/// Returns the partition in whose directory a file is.
+fn partition_of_file(path: &str) -> Option<TopicPartition> {
+    let (topic, number) = path.rsplit('/').nth(1)?.rsplit_once('-')?;
+    Some(TopicPartition::new(topic, number.parse().ok()?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_belongs_to_the_partition_of_its_directory() {
+        let segment = partition_of_file("var/lib/kafka/web-orders-12/00000000000000000000.log");
+        assert_eq!(segment, Some(TopicPartition::new("web-orders", 12)));
+        assert_eq!(partition_of_file("var/lib/kafka/recovery-point-offset-checkpoint"), None);
+    }
+}

@@ -1,0 +1,212 @@
+//! Derives the evidence of a partition from its replicas' logs: copies that were lost, and records that were dropped.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use broker_core::event::TopicPartition;
+
+use super::Replicas;
+use super::state::Partition;
+use crate::checkers::evidence::clock::{Clock, Moment};
+use crate::checkers::evidence::copies::{Copies, CopyHistory, DiskFault, FaultKind, LostCopy, ReplicaFault};
+use crate::checkers::evidence::drops::{Dropped, Drops, Takeover};
+
+/// The evidence of one partition.
+#[derive(Clone, Debug, Default)]
+pub struct Evidence {
+    /// The faults and elections that affected its copies.
+    pub copies: CopyHistory,
+    /// The records that new leaders did not have.
+    pub drops: Drops,
+    /// The last takeover after an unclean election. A former leader can go on committing after it.
+    last_unclean: Option<Arc<Takeover>>,
+    /// The end of the records that a former leader committed after its successor had taken over with them.
+    committed_late: i64,
+    /// The most recently restarted broker among those that have led, with the end of its earlier process.
+    pub restarted_leader: Option<(i32, Moment)>,
+}
+
+impl Partition {
+    /// Returns the partition's evidence, and creates it if there is none.
+    pub fn evidence_mut(&mut self) -> &mut Evidence {
+        self.evidence.get_or_insert_default()
+    }
+
+    /// Returns the offset below which a broker holds the records of the newest leader.
+    pub fn held_by(&self, node: i32) -> i64 {
+        self.replicas.get(&node).map_or(0, |replica| self.leader_log.common_end(replica, self.start()))
+    }
+
+    /// Returns the present state of the copies of the newest leader's records.
+    pub fn copies(&self) -> Copies {
+        let Some(evidence) = &self.evidence else { return Copies::default() };
+        let held: Vec<(i32, i64)> = self.replicas.keys().map(|node| (*node, self.held_by(*node))).collect();
+        let at_risk = held.iter().filter_map(|&(broker, end)| {
+            let replica = &self.replicas[&broker];
+            let fault = replica.fault?;
+            let start = if fault.kind == FaultKind::PowerLoss { replica.flushed } else { 0 };
+            Some(LostCopy { broker, offsets: start..end, fault: Some(fault) })
+        });
+        Copies { at_risk: at_risk.collect(), held, history: evidence.copies.clone() }
+    }
+}
+
+impl Replicas {
+    /// Returns a partition for changes to its evidence.
+    pub fn partition_mut(&mut self, at: &TopicPartition) -> &mut Partition {
+        self.topics.partition(at)
+    }
+
+    /// Returns a partition's drops, if it has any evidence.
+    #[inline]
+    pub fn drops_mut(&mut self, at: &TopicPartition) -> Option<&mut Drops> {
+        if !self.any_drop || self.topics.of(&at.topic).len() <= at.partition as usize {
+            return None;
+        }
+        self.topics.partition(at).evidence.as_mut().map(|evidence| &mut evidence.drops)
+    }
+
+    /// Returns the partitions in which a takeover has dropped records since the last call.
+    pub fn take_new_drops(&mut self) -> Vec<TopicPartition> {
+        std::mem::take(&mut self.new_drops)
+    }
+}
+
+/// Records a fault of a replica's files, if the broker has a replica.
+pub(super) fn fault(partition: &mut Partition, broker: i32, fault: DiskFault) {
+    let Some(replica) = partition.replicas.get(&broker) else { return };
+    let (log_end, led) = (replica.log_end, replica.leads.is_some());
+    partition.evidence_mut().copies.add_fault(ReplicaFault { broker, fault, log_end, led });
+}
+
+/// Records what a replica has lost that held the leader's records below `held`.
+pub(super) fn shortened(partition: &mut Partition, broker: i32, held: i64, fault: Option<DiskFault>) {
+    let offsets = partition.held_by(broker)..held;
+    if !offsets.is_empty() {
+        partition.evidence_mut().copies.add_loss(LostCopy { broker, offsets, fault });
+    }
+}
+
+/// Records that a broker has become the newest leader. Returns whether it lacks records of the previous one.
+pub(super) fn took_over(partition: &mut Partition, leader: i32, epoch: i32, clock: &Clock) -> bool {
+    let common_end = partition.held_by(leader);
+    let offsets = common_end..partition.leader_log.end;
+    let is_unclean =
+        partition.evidence.as_ref().is_some_and(|evidence| !evidence.copies.elections.is_empty());
+    let dropped = !offsets.is_empty();
+    if let Some((previous_epoch, previous)) = partition.newest().filter(|_| dropped || is_unclean) {
+        let takeover = Arc::new(Takeover { leader, epoch, at: clock.now, copies: partition.copies() });
+        let committed_end = partition.committed.end;
+        partition.lost_told &= committed_end <= common_end;
+        let evidence = partition.evidence_mut();
+        if is_unclean {
+            evidence.last_unclean = Some(takeover.clone());
+        }
+        if dropped {
+            let (writer, committed_end) =
+                ((previous, previous_epoch), committed_end.max(evidence.committed_late));
+            let (until, messages) = (clock.moment(), BTreeSet::new());
+            evidence.drops.add(Dropped { writer, offsets, committed_end, until, takeover, messages });
+        }
+    }
+    let replica = &partition.replicas[&leader];
+    partition.leader_log.epochs.clone_from(&replica.epochs);
+    partition.leader_log.epochs.push((epoch, replica.log_end));
+    partition.leader_log.end = replica.log_end;
+    if let Some(closed) = replica.closed.clone().filter(|_| replica.log_end > 0) {
+        let restarted = &mut partition.evidence_mut().restarted_leader;
+        if restarted.as_ref().is_none_or(|(_, known)| known.at < closed.at) {
+            *restarted = Some((leader, closed));
+        }
+    }
+    if let Some(evidence) = &mut partition.evidence {
+        evidence.committed_late = evidence.committed_late.min(common_end);
+        evidence.copies.leader_changed(leader, epoch, common_end);
+    }
+    dropped
+}
+
+/// Records an append or a commit of a leader that has a successor. Returns whether it has records that the successor lacks.
+#[cold]
+#[inline(never)]
+pub(super) fn former_leader_advanced(partition: &mut Partition, node: i32, clock: &Clock) -> bool {
+    let replica = &partition.replicas[&node];
+    let (Some(own_epoch), Some((epoch, leader))) = (replica.leads, partition.newest()) else { return false };
+    let (writer, log_end, committed_end) = ((node, own_epoch), replica.log_end, replica.high_watermark);
+    let common_end = partition.held_by(node);
+    let evidence = partition.evidence_mut();
+    evidence.committed_late = evidence.committed_late.max(committed_end.min(common_end));
+    if common_end == log_end {
+        return false;
+    }
+    if !evidence.drops.extend(writer, common_end..log_end, committed_end, clock.moment()) {
+        let unclean = evidence.last_unclean.clone().filter(|takeover| takeover.epoch > own_epoch);
+        let clean = || Arc::new(Takeover { leader, epoch, at: clock.now, copies: Copies::default() });
+        let (takeover, until, messages) = (unclean.unwrap_or_else(clean), clock.moment(), BTreeSet::new());
+        evidence.drops.add(Dropped {
+            writer,
+            offsets: common_end..log_end,
+            committed_end,
+            until,
+            takeover,
+            messages,
+        });
+    }
+    true
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::by_hand::*;
+
+    /// Returns the offsets and the committed offsets of each drop, newest first.
+    fn drops(more: Vec<(i32, broker_core::event::Event)>) -> Vec<[std::ops::Range<i64>; 2]> {
+        let mut replicas = told(&replicated().into_iter().chain(more).collect::<Vec<_>>());
+        let drops = replicas.drops_mut(&tp()).into_iter().flat_map(|drops| drops.newest_first());
+        drops.map(|dropped| [dropped.offsets.clone(), dropped.committed()]).collect()
+    }
+
+    #[test]
+    fn a_takeover_drops_what_the_new_leader_lacks() {
+        assert!(drops(vec![(2, lead(1, 10, 10))]).is_empty());
+        assert_eq!(drops(vec![(1, append(10, 12, 0, 8)), (2, lead(1, 10, 10))]), [[10..13, 10..10]]);
+        assert_eq!(drops(vec![(2, truncate(10, 4)), (2, lead(1, 4, 4))]), [[4..10, 4..10]]);
+    }
+
+    #[test]
+    fn a_former_leader_adds_to_its_drop() {
+        let story = vec![
+            (2, lead(1, 10, 10)),
+            (1, append(10, 12, 0, 8)),
+            (1, append(13, 14, 0, 8)),
+            (1, watermark(13)),
+        ];
+        assert_eq!(drops(story), [[10..15, 10..13]]);
+    }
+
+    #[test]
+    fn a_longer_log_of_an_older_epoch_drops_from_where_it_diverges() {
+        let story = vec![
+            (1, append(10, 19, 0, 8)),
+            (2, lead(1, 10, 10)),
+            (2, append(10, 12, 1, 9)),
+            (1, lead(2, 20, 10)),
+        ];
+        assert_eq!(drops(story), [[10..13, 10..10], [10..20, 10..10]]);
+    }
+
+    #[test]
+    fn a_power_loss_destroys_only_what_is_missing_afterwards() {
+        let mut replicas = told(&replicated());
+        replicas.process_gone(2);
+        replicas.disk_fault(2, fault(FaultKind::PowerLoss));
+        assert!(replicas.partitions("t")[0].copies().history.lost.is_empty());
+        replicas.hear(2, &opened(7, &[(0, 0)]));
+        let copies = replicas.partitions("t")[0].copies();
+        assert_eq!(copies.held, [(1, 10), (2, 7)]);
+        assert_eq!(
+            copies.history.lost.iter().map(|lost| (lost.broker, lost.offsets.clone())).collect::<Vec<_>>(),
+            [(2, 7..10)]
+        );
+    }
+}
