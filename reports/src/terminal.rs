@@ -13,6 +13,7 @@ use crate::fold::{self, Line};
 use crate::plain::{self, shown};
 use crate::{ClientReport, PartitionReport, RunReport, Tone, Verdict};
 
+mod allowed;
 mod found;
 
 /// Columns of a page where there is no terminal to ask.
@@ -22,6 +23,7 @@ const BOLD: Style = Style::new().bold();
 const DIM: Style = Style::new().dimmed();
 const GOOD: Style = AnsiColor::Green.on_default();
 const BAD: Style = AnsiColor::Red.on_default();
+const CAUTION: Style = AnsiColor::Yellow.on_default();
 const STEP: Style = AnsiColor::Cyan.on_default().bold();
 
 /// A page under way, and its columns.
@@ -206,7 +208,8 @@ fn writer(name: &str, client: &ClientReport) -> [String; 9] {
 fn foot(page: &mut Page, report: &RunReport) {
     let _ = writeln!(page);
     let (style, word) = match report.verdict {
-        Verdict::Pass => (GOOD.bold(), "PASS"),
+        Verdict::Pass if report.violations.is_empty() => (GOOD.bold(), "PASS"),
+        Verdict::Pass => (CAUTION.bold(), "PASS"),
         Verdict::Expectation => (BAD.bold(), "EXPECTATION NOT MET"),
         Verdict::Violation => (BAD.bold(), "VIOLATION"),
         Verdict::Liveness => (BAD.bold(), "NOT CONVERGED"),
@@ -227,6 +230,9 @@ fn foot(page: &mut Page, report: &RunReport) {
     };
     if let Some(why) = &report.why {
         wrapped(page, "  ", "  ", why, Style::new());
+    }
+    if report.verdict == Verdict::Pass {
+        allowed::sentences(report).iter().for_each(|sentence| wrapped(page, "  ", "  ", sentence, CAUTION));
     }
     if !report.is_live() {
         let _ = writeln!(page, "{DIM}digest {}{DIM:#}", report.digest);

@@ -5,12 +5,16 @@
 //! `cargo run --release -p highwater-sim --example mutants -- --budget 60`.
 #![cfg(feature = "mutants")]
 
+mod unrelated;
+
 use std::sync::Mutex;
 
+use reports::{Verdict, ViolationReport};
 use sim::mutants::Mutant;
-use sim::mutants::catalogue::{CATALOGUE, UNPROVEN};
+use sim::mutants::catalogue::{CATALOGUE, Entry, UNPROVEN};
 use sim::mutants::hunt;
-use sim::scenario::Scenario;
+use sim::runner::{self, RunOptions};
+use sim::scenario::{self, Scenario};
 use wire::sorted::{SortedMap, SortedSet};
 
 /// Does things on all cores; what they say, in order.
@@ -52,6 +56,53 @@ fn mutants_are_each_caught_by_the_checker_named_for_it() {
     .flatten()
     .collect();
     assert!(missed.is_empty(), "not caught:\n{}", missed.join("\n"));
+}
+
+/// The number of draws of unrelated faults for each mutant.
+const DRAWS: u64 = 20;
+/// A draw changes the timing, so a mutant that needs a race shows in few of them. No mutant gets more draws than this.
+const MOST_DRAWS: u64 = 3_000;
+
+/// Runs a mutant's scenario with unrelated faults. Returns whether the bug showed, or how it was exempted.
+fn shows_despite_unrelated_faults(entry: &Entry, draw: u64) -> Result<bool, String> {
+    let (name, seed) = entry.run;
+    let path = hunt::path(name);
+    let mut document: serde_json::Value = serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
+    document["cluster"]["mutants"] = [entry.mutant].into();
+    let text = unrelated::add_to(&document, draw).to_string();
+    let scenario = scenario::parse(&path, text.clone()).and_then(|sheet| sheet.variant(None)).unwrap();
+    let Ok(outcome) = runner::run(&scenario, &RunOptions::of_seed(seed + draw)) else { return Ok(false) };
+    // These two topics lose records without a mutant.
+    let is_own =
+        |v: &&ViolationReport| ["scrap-", unrelated::SIDE_TOPIC].iter().all(|t| !v.subject.starts_with(t));
+    let by_checker = outcome.report.violations.iter().filter(|v| entry.is_caught_by(&v.name));
+    let broken = by_checker.clone().any(|v| v.promised);
+    match by_checker.filter(is_own).find(|v| !v.promised) {
+        _ if broken && outcome.report.verdict != Verdict::Pass => Ok(true),
+        None if !broken => Ok(false),
+        exempt => Err(format!("{}, seed {}: {exempt:?}\n{text}", entry.mutant, seed + draw)),
+    }
+}
+
+/// `MUTANTS_SHOWN=20` goes on drawing until each bug has shown 20 times; `.ci/nightly` does so.
+#[test]
+#[expect(clippy::disallowed_methods, reason = "the number of draws is no part of a run")]
+fn unrelated_faults_and_clients_exempt_no_mutant() {
+    let wanted: u64 = std::env::var("MUTANTS_SHOWN").map_or(1, |count| count.parse().unwrap());
+    let results = all(CATALOGUE, |entry| {
+        let (mut draws, mut shown) = (0, 0);
+        while draws < DRAWS || shown < wanted {
+            if draws == MOST_DRAWS {
+                return Err(format!("{} showed in only {shown} of {draws} draws", entry.mutant));
+            }
+            shown += u64::from(shows_despite_unrelated_faults(entry, draws)?);
+            draws += 1;
+        }
+        println!("{}: a broken guarantee in {shown} of {draws} draws, never exempt", entry.mutant);
+        Ok(())
+    });
+    let failed: Vec<String> = results.into_iter().filter_map(Result::err).collect();
+    assert!(failed.is_empty(), "{}", failed.join("\n"));
 }
 
 #[test]

@@ -23,23 +23,28 @@ pub(super) fn violations(page: &mut Page, violations: &[ViolationReport]) {
         wrapped(page, "", "  ", &title, if v.promised { BAD.bold() } else { BOLD });
         wrapped(page, "  ", "  ", &new_sentences(v, above), Style::new());
         if let Some(evidence) = &v.evidence {
-            let is_repeated = above.iter().any(|other| other.evidence == v.evidence);
-            let evidence = if is_repeated { "the same as above." } else { evidence };
+            let first = above.iter().find(|other| other.evidence == v.evidence);
+            let evidence = first.map_or_else(|| evidence.clone(), as_for);
             wrapped(page, "  ", "  ", &format!("Why this is allowed: {evidence}"), Style::new());
         }
         let Some(story) = &v.story else { continue };
         let mut stories = above.iter().filter_map(|v| v.story.as_ref());
-        if !stories.clone().any(|told| tells_all(&told.rows, &story.rows)) {
+        if !stories.any(|told| tells_all(&told.rows, &story.rows)) {
             decisive(page, &story.rows);
         }
-        match &story.remedy {
-            Some(remedy) if stories.any(|told| told.remedy.as_ref() == Some(remedy)) => {
-                wrapped(page, "  ", "  ", "What would have prevented it: the same as above.", GOOD);
+        let Some(remedy) = &story.remedy else { continue };
+        match above.iter().find(|v| v.story.as_ref().is_some_and(|other| other.remedy == story.remedy)) {
+            Some(first) => {
+                wrapped(page, "  ", "  ", &format!("What would have prevented it: {}", as_for(first)), GOOD);
             }
-            Some(remedy) => prevented(page, remedy),
-            None => (),
+            None => prevented(page, remedy),
         }
     }
+}
+
+/// Refers to an earlier finding by name, since several different ones may be above.
+fn as_for(first: &ViolationReport) -> String {
+    format!("as for {} on {}.", first.name, first.subject)
 }
 
 /// The explanation without the sentences that an explanation above has too.
@@ -138,7 +143,10 @@ mod tests {
         assert_eq!(page.matches("was killed").count(), 1, "{page}");
         assert_eq!(page.matches("dies").count(), 1, "{page}");
         assert!(page.contains("has another message."), "{page}");
-        assert!(page.ends_with("What would have prevented it: the same as above.\n"), "{page}");
+        assert!(
+            page.ends_with("What would have prevented it: as for lost-write on purchases-0.\n"),
+            "{page}"
+        );
     }
 
     #[test]

@@ -7,6 +7,7 @@ use reports::coverage::Sketch;
 
 use super::line::Line;
 use super::plan::Plan;
+use crate::checkers::Checker;
 
 /// So many runs that did not pass are kept to be shown: those of the lowest seeds.
 pub const SHOWN: usize = 10;
@@ -20,6 +21,10 @@ pub struct Fold {
     pub verdicts: BTreeMap<(usize, Verdict), u64>,
     /// What was found, by the checker's name.
     pub violations: BTreeMap<String, Tally>,
+    /// The number of runs that passed although acknowledged messages were lost.
+    pub passed_with_loss: u64,
+    /// The number of runs that passed although messages are in a log more than once.
+    pub passed_with_duplicates: u64,
     /// The first runs that did not pass, by seed and case.
     pub failing: BTreeMap<(u64, usize), Line>,
     /// In how many runs each kind of domain event was seen.
@@ -54,6 +59,10 @@ impl Fold {
         for found in &line.violations {
             *names.entry(&found.name).or_default() |= found.promised;
         }
+        let passed_with =
+            |checker: Checker| u64::from(line.verdict == Verdict::Pass && names.contains_key(checker.name()));
+        self.passed_with_loss += passed_with(Checker::LostWrite);
+        self.passed_with_duplicates += passed_with(Checker::Duplicate);
         for (name, promised) in names {
             let tally =
                 self.violations.entry(name.to_owned()).or_insert(Tally { runs: 0, promised: 0, first: at });

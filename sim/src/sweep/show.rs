@@ -157,6 +157,19 @@ fn foot(page: &mut String, fold: &Fold, about: &About) {
     if let Some(why) = about.why().filter(|_| fold.runs < about.planned) {
         let _ = writeln!(page, "{why}: the digest covers only the runs that were made");
     }
+    let passed = fold.count(Verdict::Pass);
+    for (runs, what) in [
+        (fold.passed_with_loss, "lost acknowledged messages"),
+        (fold.passed_with_duplicates, "wrote duplicates"),
+    ] {
+        if runs > 0 {
+            wrapped(
+                page,
+                "",
+                &format!("{runs} of the {passed} runs that passed {what}, as the scenario allows"),
+            );
+        }
+    }
     let _ = writeln!(page, "digest of all {}", fold.digest());
 }
 
@@ -180,6 +193,8 @@ pub fn tail(plan: &Plan, fold: &Fold, about: &About) -> Map<String, Value> {
         "virtual_seconds": round(fold.virtual_ms as f64 / 1e3),
         "wall_seconds": round(about.wall_seconds),
         "verdicts": Verdict::ALL.into_iter().map(|v| (v.word().to_owned(), fold.count(v).into())).collect::<Map<_, _>>(),
+        "passed_with_loss": fold.passed_with_loss,
+        "passed_with_duplicates": fold.passed_with_duplicates,
         "cases": cases,
         "violations": violations.collect::<Vec<_>>(),
         "coverage": {
