@@ -128,10 +128,10 @@ impl Player {
 
     /// Returns whether a partition lost committed records that its configuration did not guarantee.
     pub fn lost_records(&self, key: &PartitionKey) -> bool {
-        use Checker::{LeaderCompleteness, NoCommittedRecordLost};
-        self.exempt_findings().any(|found| {
-            matches!(found.breach.checker, NoCommittedRecordLost | LeaderCompleteness) && is_on(found, key)
-        })
+        let is_total_loss =
+            |found: &Finding| found.breach.checker == Checker::NoCommittedRecordLost && is_on(found, key);
+        self.observer.judge.has_dropped_committed_records(&key.0, key.1)
+            || self.exempt_findings().any(is_total_loss)
     }
 
     /// With neither ISR nor ELR, Kafka elects the last known leader as soon as it is back, even after a power loss

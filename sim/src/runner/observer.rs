@@ -386,7 +386,7 @@ impl Observer {
             history.record(world, happened, &name, &self.partitions);
         }
         if let (
-            What::Proc(ProcEvent::Wiped | ProcEvent::Restored { .. }) | What::BitFlipped(_),
+            What::Proc(ProcEvent::Wiped | ProcEvent::Restored { .. }) | What::BitFlipped { .. },
             Role::Node(id),
         ) = (what, role)
         {

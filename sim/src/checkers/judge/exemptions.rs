@@ -74,14 +74,9 @@ impl Judge {
         Some(loss.and(&format!("This was in {topic}-{partition}, which stores the state of {key}.")))
     }
 
-    /// Returns whether a fault or an allowed election has affected the replicas of a partition.
-    pub fn has_damaged_replicas(&self, topic: &str, partition: i32) -> bool {
-        let view = self.view(topic, partition);
-        let Some(Evidence { copies, .. }) = view.evidence() else { return false };
-        copies.faults.iter().any(|known| !known.fault.covered)
-            || !copies.elections.is_empty()
-            || copies.metadata_loss.is_some()
-            || view.committed_loss(|_| true).is_some()
+    /// Returns whether a new leader of a partition has dropped committed records in an allowed way.
+    pub fn has_dropped_committed_records(&self, topic: &str, partition: i32) -> bool {
+        self.view(topic, partition).committed_loss(|_| true).is_some()
     }
 }
 

@@ -10,12 +10,6 @@ use crate::checkers::{Checker, Excuse};
 use crate::world::SimTime;
 
 impl Judge {
-    /// Returns whether the coordinator of a producer has lost committed state, so that it may never end its transaction.
-    pub fn lost_transaction_state(&self, producer_id: i64) -> bool {
-        let id = self.transactions.id_of(producer_id);
-        id.is_some_and(|id| self.transaction_log_loss(id, SimTime::ZERO).is_some())
-    }
-
     fn transaction_log_loss(&self, id: &str, since: SimTime) -> Option<Exemption> {
         self.coordinator_loss(TRANSACTION_TOPIC, id, |dropped| dropped.until.at >= since)
     }
