@@ -16,3 +16,4 @@ mod matrix;
 mod shell;
 mod shrink;
 mod up;
+mod verdicts;
