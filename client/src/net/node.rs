@@ -155,7 +155,7 @@ impl<C> Node<C> {
     pub fn throttle(&mut self, now: Instant, time: Nanos) {
         self.throttled_until = self.throttled_until.max(Some(now + time));
         for request in &mut self.in_flight {
-            request.deadline = request.deadline + time;
+            request.deadline += time;
         }
         self.answer_by =
             self.in_flight.iter().map(|request| request.deadline).fold(Instant::NEVER, Instant::min);
