@@ -9,7 +9,7 @@ use rustix::fs::{FlockOperation, fcntl_lock, flock};
 /// Kafka's name of the file.
 const NAME: &str = ".lock";
 
-/// So many symbolic links are followed in one path, as by Linux.
+/// The maximum number of symbolic links in one path, as on Linux.
 const MAX_LINKS: u32 = 40;
 
 /// Refuses two names of one directory, as `LogManager.createAndValidateLogDirs` does. The locks cannot: they belong to

@@ -29,7 +29,7 @@ pub(super) fn directories(config: &NodeConfig) -> impl Iterator<Item = &str> {
 }
 
 /// Reads the directories, which must belong together. One that cannot be read, or whose `meta.properties` is damaged, is
-/// offline from the beginning, unless the metadata log lies there.
+/// offline from the beginning, unless it has the metadata log.
 pub(super) fn read_directories(
     config: &NodeConfig,
     disk: &mut dyn Disk,

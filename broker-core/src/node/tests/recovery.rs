@@ -1,4 +1,4 @@
-//! What a broker makes of the logs that it finds when it starts.
+//! Loading at startup: gaps, strays, duplicates, future logs and damaged files.
 
 use alloc::format;
 use alloc::string::String;
