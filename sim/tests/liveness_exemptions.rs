@@ -182,13 +182,18 @@ fn a_damaged_partition_exempts_only_what_depends_on_it() {
 }
 
 #[test]
-fn a_power_loss_does_not_exempt_a_partition_without_a_leader() {
-    let mut document = stranded(&[]);
-    document["steps"] = json!([
-        { "wait": "1s" }, { "power_off": "broker-2", "unsynced": "lost" },
-        { "expect": { "partition": "orders-0", "leader": "none" }, "within": "20s" },
-    ]);
-    assert_eq!(exemptions(&document, &[Subject::Producer("shop".into())]), [None]);
+fn a_partition_without_a_leader_is_exempt_only_if_its_last_leader_lost_its_disk() {
+    let of_shop = |steps: Value| {
+        let mut document = stranded(&[]);
+        document["steps"] = steps;
+        exemptions(&document, &[Subject::Producer("shop".into())])[0]
+    };
+    let off = json!({ "power_off": "broker-2", "unsynced": "lost" });
+    let no_leader = json!({ "expect": { "partition": "orders-0", "leader": "none" }, "within": "20s" });
+    let back = json!({ "expect": { "node": "broker-2", "state": "running" }, "within": "30s" });
+    let wiped = json!([{ "wait": "1s" }, off, no_leader, { "wipe": "broker-2" }, { "start": "broker-2" }, back, { "wait": "1s" }]);
+    assert_eq!(of_shop(wiped), Some(Excuse::Damaged));
+    assert_eq!(of_shop(json!([{ "wait": "1s" }, off, no_leader])), None);
 }
 
 #[test]

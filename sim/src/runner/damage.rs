@@ -2,6 +2,7 @@
 //!
 //! Liveness is not expected of them, nor of the clients that depend on them. It is expected of everything else.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC, partition_for};
@@ -11,7 +12,7 @@ use wire::sorted::{SortedMap, SortedSet};
 use super::group_history::partition_count;
 use super::play::Player;
 use super::view::Look;
-use crate::checkers::judge::Finding;
+use crate::checkers::judge::{Finding, Nodes};
 use crate::checkers::{Checker, Subject};
 
 /// A topic and the number of a partition.
@@ -20,9 +21,8 @@ pub type PartitionKey = (String, i32);
 /// The events of a run that [`Damage`] is derived from.
 #[derive(Clone, Debug, Default)]
 pub struct DamageEvents {
-    /// By broker: the partitions that it could have led when its disk was replaced or corrupted, until it rejoins their
-    /// ISR.
-    lost_replicas: SortedMap<i32, SortedSet<PartitionKey>>,
+    /// The brokers whose disks were replaced or corrupted, each with the partitions whose ISR it has joined since.
+    lost_disks: SortedMap<i32, BTreeSet<PartitionKey>>,
     /// By producer id.
     transactional_ids: SortedMap<i64, Arc<str>>,
     /// Partitions of which a new controller had an older state than one that was committed.
@@ -31,12 +31,8 @@ pub struct DamageEvents {
 
 impl DamageEvents {
     /// Records that a broker's disk was replaced or corrupted.
-    pub(super) fn disk_lost(&mut self, broker: i32, partitions: &SortedMap<PartitionKey, PartitionState>) {
-        let could_lead = |state: &PartitionState| {
-            [&state.isr, &state.elr, &state.last_known_elr].iter().any(|set| set.contains(&broker))
-        };
-        let lost = partitions.iter().filter(|(_, state)| could_lead(state)).map(|(key, _)| key.clone());
-        self.lost_replicas.entry(broker).or_default().extend(lost);
+    pub(super) fn disk_lost(&mut self, broker: i32) {
+        self.lost_disks.insert(broker, BTreeSet::new());
     }
 
     /// Records a committed state of a partition.
@@ -45,13 +41,18 @@ impl DamageEvents {
         key: &PartitionKey,
         before: Option<&PartitionState>,
         after: &PartitionState,
+        nodes: Nodes<'_>,
     ) {
         if before.is_some_and(|before| after.partition_epoch < before.partition_epoch) {
             self.rolled_back.insert(key.clone());
         }
-        for (broker, lost) in self.lost_replicas.iter_mut() {
-            if after.isr.contains(broker) && before.is_none_or(|before| !before.isr.contains(broker)) {
-                lost.remove(key);
+        for (broker, recovered) in self.lost_disks.iter_mut() {
+            let joins =
+                after.isr.contains(broker) && before.is_none_or(|before| !before.isr.contains(broker));
+            // Until the new process has registered, the controller may still elect the one that had the old disk.
+            let epoch = || nodes.world.node(*nodes.procs.get(broker)?)?.broker_epoch();
+            if joins && epoch().is_some_and(|epoch| epoch >= 0) {
+                recovered.insert(key.clone());
             }
         }
     }
@@ -135,13 +136,14 @@ impl Player {
     }
 
     /// With neither ISR nor ELR, Kafka elects the last known leader as soon as it is back, even after a power loss
-    /// (`PartitionChangeBuilder.canElectLastKnownLeader`). So there must be a reason why that replica cannot lead.
+    /// (`PartitionChangeBuilder.canElectLastKnownLeader`). So there must be a reason why that replica could not lead: it
+    /// returned without the directory that the metadata name, or it was removed.
     fn needs_unclean_election(&self, key: &PartitionKey, state: &PartitionState) -> bool {
         if state.leader >= 0 || !state.isr.is_empty() || !state.elr.is_empty() {
             return false;
         }
         let cannot_lead = |broker: &i32| match state.replicas.contains(broker) {
-            true => self.observer.damage.lost_replicas.get(broker).is_some_and(|lost| lost.contains(key)),
+            true => self.observer.damage.lost_disks.get(broker).is_some_and(|joined| !joined.contains(key)),
             false => self.lost_records(key),
         };
         self.observer.stranded.contains(key) || state.last_known_elr.iter().any(cannot_lead)

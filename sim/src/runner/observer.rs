@@ -390,7 +390,7 @@ impl Observer {
             Role::Node(id),
         ) = (what, role)
         {
-            self.damage.disk_lost(id, &self.partitions);
+            self.damage.disk_lost(id);
         }
         match (what, role) {
             (What::Node(event), Role::Node(id)) => match world {

@@ -21,7 +21,7 @@ impl Observer {
             Event::PartitionChanged { partition, after, reason, .. } => {
                 let key = (partition.topic.to_string(), partition.partition);
                 let before = self.partitions.get(&key);
-                self.damage.partition_changed(&key, before, after);
+                self.damage.partition_changed(&key, before, after, Nodes { world, procs: &self.nodes });
                 self.judge.changed(at, partition, before, after);
                 self.partition_changes += 1;
                 if after.leader >= 0 {
@@ -85,7 +85,12 @@ impl Observer {
                 let at = TopicPartition { topic: topic.name.clone(), partition: *partition };
                 self.judge.refreshed(&at, &state);
                 let key = (topic.name.to_string(), *partition);
-                self.damage.partition_changed(&key, self.partitions.get(&key), &state);
+                self.damage.partition_changed(
+                    &key,
+                    self.partitions.get(&key),
+                    &state,
+                    Nodes { world, procs: &self.nodes },
+                );
                 self.partitions.insert(key, state);
             }
         }
