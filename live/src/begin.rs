@@ -1,10 +1,10 @@
 //! What comes before step 0: nodes serve, topics are made, clients start.
 
-use client::admin::{AdminResult, NewTopic, TopicOptions};
+use client::admin::{AdminResult, Each, NewPartitions, NewTopic, TopicOptions};
 use reports::Tone;
 use sim::runner::build;
 use sim::runner::play::Stop;
-use sim::scenario::Topic;
+use sim::scenario::{Topic, TopicRequest, topic_requests};
 
 use crate::ask::{PATIENTLY, ask};
 use crate::nodes::State;
@@ -52,23 +52,33 @@ impl Live {
     }
 
     fn make_topics(&mut self) -> Result<(), Stop> {
-        let topics = self.scenario.topics.clone();
+        let mut requests = topic_requests(&self.scenario.topics).into_iter();
         let mut made = Ok(());
         let asked = ask(
             self.nodes.network(),
             self.clock,
             build::bootstrap(&self.scenario),
             PATIENTLY,
-            &mut |answer, admin, now| match answer {
-                None => {
-                    let topics = topics.iter().map(new_topic).collect();
-                    admin.create_topics(now, topics, false, TopicOptions::default());
+            &mut |answer, admin, now| {
+                made = match answer {
+                    Some(AdminResult::Created(topics)) => first_error(&topics),
+                    Some(AdminResult::Done(topics)) => first_error(&topics),
+                    _ => Ok(()),
+                };
+                let options = TopicOptions::default();
+                match requests.next().filter(|_| made.is_ok()) {
+                    Some(TopicRequest::CreateTopics(topics)) => {
+                        admin.create_topics(now, topics.iter().map(new_topic).collect(), false, options);
+                    }
+                    Some(TopicRequest::CreatePartitions { topic, count, assignment }) => {
+                        admin.create_partitions(
+                            now,
+                            [(topic, NewPartitions { count, assignment })].into(),
+                            options,
+                        );
+                    }
+                    None => {}
                 }
-                Some(AdminResult::Created(topics)) => {
-                    let failed = topics.iter().find_map(|(name, made)| Some((name, made.as_ref().err()?)));
-                    made = failed.map_or(Ok(()), |(name, why)| Err(format!("topic {name}: {why}")));
-                }
-                Some(_) => {}
             },
         );
         asked.and(made).map_err(Stop::Liveness)?;
@@ -88,6 +98,11 @@ impl Live {
             )),
         }
     }
+}
+
+fn first_error<T>(topics: &Each<String, T>) -> Result<(), String> {
+    let failed = topics.iter().find_map(|(name, result)| Some((name, result.as_ref().err()?)));
+    failed.map_or(Ok(()), |(name, why)| Err(format!("topic {name}: {why}")))
 }
 
 fn new_topic(topic: &Topic) -> NewTopic {

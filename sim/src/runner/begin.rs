@@ -14,6 +14,9 @@ use crate::world::{Between, Make, ProcId, ProcSpec, SimTime, Stage, WorkCost, Wo
 /// How long a cluster may take until all brokers are unfenced and all declared topics have their full ISR.
 const START_LIMIT: u64 = 60_000_000_000;
 
+/// The first line of the timeline describes each topic up to this many, and counts them above it.
+const MAX_TOPICS_NAMED: usize = 8;
+
 impl Player {
     /// What the cluster promises depends on its features as well.
     pub fn note_features(&mut self, world: &World) {
@@ -67,7 +70,12 @@ impl Player {
             count(cluster.brokers().len(), "broker"),
             count(cluster.controllers().len(), "controller")
         );
-        for topic in &self.scenario.topics {
+        let topics = &self.scenario.topics;
+        if topics.len() > MAX_TOPICS_NAMED {
+            let partitions: usize = topics.iter().map(|topic| topic.partitions as usize).sum();
+            return format!("{text}; {} topics with {partitions} partitions", topics.len());
+        }
+        for topic in topics {
             text.push_str(&format!(
                 "; {}: {}, replication factor {}",
                 topic.name,
@@ -90,7 +98,7 @@ impl Player {
             return Ok(());
         }
         let to = build::bootstrap(&self.scenario).swap_remove(0);
-        let maker = TopicMaker::new(self.scenario.topics.clone(), to);
+        let maker = TopicMaker::new(&self.scenario.topics, to);
         let spec = ProcSpec {
             name: "topic-maker".to_owned(),
             host: LAB.to_owned(),
@@ -116,10 +124,10 @@ impl Player {
         self.verb(stage.kill(proc).await, "kill")?;
         let full = self.advance(stage, limit, Clock::Events, |player, _| {
             player.scenario.topics.iter().all(|t| {
-                (0..t.partitions).all(|p| {
-                    let state = player.observer.partitions.get(&(t.name.clone(), p));
-                    state.is_some_and(|s| s.isr.len() == s.replicas.len() && s.leader >= 0)
-                })
+                let states =
+                    player.observer.partitions.range((t.name.clone(), 0)..(t.name.clone(), t.partitions));
+                states.len() == t.partitions as usize
+                    && states.into_iter().all(|(_, s)| s.isr.len() == s.replicas.len() && s.leader >= 0)
             })
         })?;
         if full {

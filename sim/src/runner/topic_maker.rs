@@ -1,80 +1,117 @@
-//! Makes the declared topics before step 0: one CreateTopics request, sent as any admin client would.
+//! Creates the declared topics before step 0, with the requests that any admin client would send.
 
 use std::any::Any;
 
 use broker_core::disk::Disk;
 use broker_core::io::{Input, Listener, Output, Outputs};
 use wire::Rope;
-use wire::drive::{ConnId, Endpoint, Instant, Now};
+use wire::drive::{Endpoint, Instant, Now};
+use wire::messages::create_partitions_request::{
+    CreatePartitionsAssignment, CreatePartitionsRequest, CreatePartitionsTopic,
+};
 use wire::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
 };
 use wire::{ErrorCode, frame};
 
-use crate::scenario::Topic;
+use crate::scenario::{Topic, TopicRequest, topic_requests};
 use crate::world::Machine;
 
-const VERSION: i16 = 7;
+const CREATE_TOPICS_VERSION: i16 = 7;
+const CREATE_PARTITIONS_VERSION: i16 = 3;
 const TIMEOUT_MS: i32 = 30_000;
 
-/// Connects, asks once, remembers the answer.
+/// Connects to a broker and sends each request after the response to the previous one.
 #[derive(Clone)]
 pub struct TopicMaker {
-    topics: Vec<Topic>,
+    requests: Vec<TopicRequest>,
+    /// How many requests have succeeded.
+    completed: usize,
     to: Endpoint,
-    conn: Option<ConnId>,
     started: bool,
-    /// What came of it: an error in words, naming the topic.
+    /// The result; an error names the topic.
     pub done: Option<Result<(), String>>,
 }
 
 impl TopicMaker {
-    /// For these topics, through this broker.
-    pub fn new(topics: Vec<Topic>, to: Endpoint) -> TopicMaker {
-        TopicMaker { topics, to, conn: None, started: false, done: None }
+    /// Creates these topics, at least one, through this broker.
+    pub fn new(topics: &[Topic], to: Endpoint) -> TopicMaker {
+        TopicMaker { requests: topic_requests(topics), completed: 0, to, started: false, done: None }
     }
 
     fn request(&self) -> Rope {
-        let topics = self.topics.iter().map(|topic| CreatableTopic {
-            name: topic.name.as_str().into(),
-            num_partitions: if topic.assignment.is_some() { -1 } else { topic.partitions },
-            replication_factor: if topic.assignment.is_some() { -1 } else { topic.replication_factor },
-            assignments: topic
-                .assignment
-                .iter()
-                .flatten()
-                .enumerate()
-                .map(|(i, replicas)| CreatableReplicaAssignment {
-                    partition_index: i as i32,
-                    broker_ids: replicas.clone(),
-                })
-                .collect(),
-            configs: topic
-                .config
-                .iter()
-                .map(|(name, value)| CreatableTopicConfig {
-                    name: name.as_str().into(),
-                    value: Some(value.as_str().into()),
-                })
-                .collect(),
-        });
-        let request =
-            CreateTopicsRequest { topics: topics.collect(), timeout_ms: TIMEOUT_MS, validate_only: false };
-        frame::encode_request(VERSION, 1, Some("highwater"), &request).expect("a request of its own version")
+        let (correlation_id, client_id) = (self.completed as i32 + 1, Some("highwater"));
+        let frame = match &self.requests[self.completed] {
+            TopicRequest::CreateTopics(topics) => {
+                let topics = topics.iter().map(creatable_topic).collect();
+                let request = CreateTopicsRequest { topics, timeout_ms: TIMEOUT_MS, validate_only: false };
+                frame::encode_request(CREATE_TOPICS_VERSION, correlation_id, client_id, &request)
+            }
+            TopicRequest::CreatePartitions { topic, count, assignment } => {
+                let assign = |ids: &Vec<i32>| CreatePartitionsAssignment { broker_ids: ids.clone() };
+                let assignments = assignment.as_ref().map(|all| all.iter().map(assign).collect());
+                let topics =
+                    vec![CreatePartitionsTopic { name: topic.as_str().into(), count: *count, assignments }];
+                let request =
+                    CreatePartitionsRequest { topics, timeout_ms: TIMEOUT_MS, validate_only: false };
+                frame::encode_request(CREATE_PARTITIONS_VERSION, correlation_id, client_id, &request)
+            }
+        };
+        frame.expect("a request of its own version")
     }
 
-    fn answered(&self, frame: &Rope) -> Result<(), String> {
-        let (_, response) = frame::decode_response::<CreateTopicsRequest<'_>>(frame, VERSION)
-            .map_err(|e| format!("the answer to CreateTopics cannot be read: {e}"))?;
-        for topic in &response.topics {
-            let code = ErrorCode(topic.error_code);
-            // Nobody else makes topics yet: the broker has asked once more after the controller had changed.
-            if !matches!(code, ErrorCode::NONE | ErrorCode::TOPIC_ALREADY_EXISTS) {
-                let message = topic.error_message.as_deref().unwrap_or(code.message());
-                return Err(format!("topic {}: {}: {message}", topic.name, code.name()));
+    /// Checks the response to the current request.
+    ///
+    /// After a change of the active controller, the broker forwards a request again, and the controller reports that
+    /// its result exists already. That counts as success, since no other client creates topics yet.
+    fn check_response(&self, frame: &Rope) -> Result<(), String> {
+        let check = |topic: &str, code: i16, message: Option<&str>, exists: ErrorCode| match ErrorCode(code) {
+            code if code == ErrorCode::NONE || code == exists => Ok(()),
+            code => Err(format!("topic {topic}: {}: {}", code.name(), message.unwrap_or(code.message()))),
+        };
+        let unreadable = |e| format!("the answer to {} cannot be read: {e}", self.api());
+        match self.requests[self.completed] {
+            TopicRequest::CreateTopics(_) => {
+                let (_, response) =
+                    frame::decode_response::<CreateTopicsRequest<'_>>(frame, CREATE_TOPICS_VERSION)
+                        .map_err(unreadable)?;
+                response.topics.iter().try_for_each(|t| {
+                    check(&t.name, t.error_code, t.error_message.as_deref(), ErrorCode::TOPIC_ALREADY_EXISTS)
+                })
+            }
+            TopicRequest::CreatePartitions { .. } => {
+                let (_, response) =
+                    frame::decode_response::<CreatePartitionsRequest<'_>>(frame, CREATE_PARTITIONS_VERSION)
+                        .map_err(unreadable)?;
+                response.results.iter().try_for_each(|t| {
+                    check(&t.name, t.error_code, t.error_message.as_deref(), ErrorCode::INVALID_PARTITIONS)
+                })
             }
         }
-        Ok(())
+    }
+
+    fn api(&self) -> &'static str {
+        match self.requests[self.completed] {
+            TopicRequest::CreateTopics(_) => "CreateTopics",
+            TopicRequest::CreatePartitions { .. } => "CreatePartitions",
+        }
+    }
+}
+
+fn creatable_topic(topic: &Topic) -> CreatableTopic<'_> {
+    let assignments = topic.assignment.iter().flatten().enumerate().map(|(i, replicas)| {
+        CreatableReplicaAssignment { partition_index: i as i32, broker_ids: replicas.clone() }
+    });
+    let configs = topic.config.iter().map(|(name, value)| CreatableTopicConfig {
+        name: name.as_str().into(),
+        value: Some(value.as_str().into()),
+    });
+    CreatableTopic {
+        name: topic.name.as_str().into(),
+        num_partitions: if topic.assignment.is_some() { -1 } else { topic.partitions },
+        replication_factor: if topic.assignment.is_some() { -1 } else { topic.replication_factor },
+        assignments: assignments.collect(),
+        configs: configs.collect(),
     }
 }
 
@@ -84,13 +121,18 @@ impl Machine for TopicMaker {
             Input::Timer if !self.started => {
                 self.started = true;
                 let conn = out.next_conn();
-                self.conn = Some(conn);
                 out.items.push(Output::Connect { conn, to: self.to.clone() });
             }
             Input::Connected { conn } => out.items.push(Output::Send { conn, frame: self.request() }),
-            Input::Frame { frame, .. } => self.done = Some(self.answered(&frame)),
+            Input::Frame { conn, frame, .. } => match self.check_response(&frame) {
+                Ok(()) if self.completed + 1 < self.requests.len() => {
+                    self.completed += 1;
+                    out.items.push(Output::Send { conn, frame: self.request() });
+                }
+                result => self.done = Some(result),
+            },
             Input::ConnectFailed { why, .. } | Input::Closed { why, .. } if self.done.is_none() => {
-                self.done = Some(Err(format!("no answer to CreateTopics from {}: {why}", self.to)));
+                self.done = Some(Err(format!("no answer to {} from {}: {why}", self.api(), self.to)));
             }
             _ => {}
         }

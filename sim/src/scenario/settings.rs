@@ -135,7 +135,7 @@ fn own_place(root: &Tree, node: &NodeDef, given: &SortedMap<String, String>) -> 
 }
 
 /// Where a node's setting stands: among its own, or among those of all.
-fn place<'a>(root: &'a Tree, node: &NodeDef, name: &str) -> Option<&'a Tree> {
+pub(super) fn place<'a>(root: &'a Tree, node: &NodeDef, name: &str) -> Option<&'a Tree> {
     let cluster = root.field("cluster")?;
     let id = node.id.to_string();
     let own = ["brokers", "controllers"].iter().find_map(|list| cluster.field(list)?.field(&id));

@@ -200,6 +200,7 @@ impl Sheet {
             scenario.about = Some(about);
         }
         settings::together(root, &scenario)?;
+        super::limits::check(root, &scenario)?;
         scenario.swarm = swarm::swarm(root, &scenario, &self.text, &self.variants)?;
         Ok(scenario)
     }

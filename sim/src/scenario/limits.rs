@@ -1,0 +1,83 @@
+//! Rejects topics that Kafka's controller cannot create, however the requests are split.
+
+use std::collections::BTreeMap;
+
+use super::settings::place;
+use super::topic_requests::MAX_RECORDS;
+use super::tree::Tree;
+use super::{ClientKind, Scenario, TopicRequest, node_config, topic_requests};
+use crate::problem::Problem;
+
+/// A topic that a broker creates in one request when a client first needs a coordinator.
+struct InternalTopic {
+    name: &'static str,
+    /// The setting for its number of partitions.
+    setting: &'static str,
+    /// The records beside those of the partitions: the topic, its settings, and the ClearElrRecord that
+    /// `min.insync.replicas` causes.
+    other_records: usize,
+    is_needed_by: fn(&ClientKind) -> bool,
+}
+
+const INTERNAL_TOPICS: [InternalTopic; 2] = [
+    InternalTopic {
+        name: "__consumer_offsets",
+        setting: "offsets.topic.num.partitions",
+        other_records: 4,
+        is_needed_by: |kind| {
+            matches!(kind, ClientKind::Consumer { group: Some(_), .. } | ClientKind::Transactional { .. })
+        },
+    },
+    InternalTopic {
+        name: "__transaction_state",
+        setting: "transaction.state.log.num.partitions",
+        other_records: 7,
+        is_needed_by: |kind| matches!(kind, ClientKind::Transactional { .. }),
+    },
+];
+
+pub(super) fn check(root: &Tree, scenario: &Scenario) -> Result<(), Problem> {
+    INTERNAL_TOPICS.iter().try_for_each(|topic| internal_topic_fits(root, scenario, topic))?;
+    names_do_not_collide(root, scenario)
+}
+
+fn internal_topic_fits(root: &Tree, scenario: &Scenario, topic: &InternalTopic) -> Result<(), Problem> {
+    let Some(client) = scenario.clients.iter().find(|client| (topic.is_needed_by)(&client.kind)) else {
+        return Ok(());
+    };
+    let max = MAX_RECORDS - topic.other_records;
+    for broker in scenario.cluster.nodes.iter().filter(|node| node.broker) {
+        let Some(value) = place(root, broker, topic.setting) else { continue };
+        let config = node_config(scenario, broker);
+        let partitions = config.get(topic.setting).and_then(|value| value.trim().parse::<usize>().ok());
+        if let Some(partitions) = partitions.filter(|partitions| *partitions > max) {
+            let text = format!(
+                "{} needs {}, which cannot be created with {partitions} partitions: a broker creates it in one \
+                 request, and the controller writes at most {MAX_RECORDS} records for a request",
+                client.name, topic.name
+            );
+            return Err(Problem::new(value.span.clone(), text).help(format!("expected at most {max}")));
+        }
+    }
+    Ok(())
+}
+
+/// The controller rejects a name that differs from that of an existing topic only in `.` and `_`. It does not compare
+/// the names within one request.
+fn names_do_not_collide(root: &Tree, scenario: &Scenario) -> Result<(), Problem> {
+    let mut trees = root.field("topics").map_or(&[][..], Tree::one_or_many).iter();
+    let mut existing: BTreeMap<String, String> = BTreeMap::new();
+    for request in topic_requests(&scenario.topics) {
+        let TopicRequest::CreateTopics(topics) = request else { continue };
+        for (topic, tree) in topics.iter().zip(&mut trees) {
+            if let Some(other) = existing.get(&topic.name.replace('.', "_")) {
+                let text = format!("topic \"{}\" collides with topic \"{other}\"", topic.name);
+                return Err(Problem::new(tree.need("name")?.span.clone(), text).help(
+                    "Kafka treats '.' and '_' in topic names as the same character: rename one of them",
+                ));
+            }
+        }
+        existing.extend(topics.into_iter().map(|topic| (topic.name.replace('.', "_"), topic.name)));
+    }
+    Ok(())
+}
