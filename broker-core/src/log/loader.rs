@@ -89,7 +89,8 @@ impl Log {
             disk,
             codecs,
             recovered: Recovered { created, ..Recovered::default() },
-            segments: Vec::new(),
+            // Most logs have one segment, and a first push would reserve four.
+            segments: Vec::with_capacity(1),
             epochs: EpochCache::default(),
             epochs_changed: false,
             unindexed: None,

@@ -140,12 +140,63 @@ impl MetadataImage {
     /// The image that a snapshot's records state. They all lie below `end_offset`.
     pub fn from_snapshot(records: &[MetadataRecord], end_offset: i64) -> Result<MetadataImage, ImageError> {
         let mut image = MetadataImage::default();
-        let mut delta = ImageDelta::default();
-        for record in records {
-            image.apply(record, end_offset - 1, &mut delta)?;
-        }
+        image
+            .apply_all(records, |_| end_offset - 1, &mut ImageDelta::default())
+            .map_err(|(_, error)| error)?;
         image.offset = end_offset - 1;
         Ok(image)
+    }
+
+    /// Applies records in order, as [`apply`](Self::apply) does. `offset_of` gives the offset for an index into
+    /// `records`, and an error comes with the offset of its record.
+    pub(crate) fn apply_all(
+        &mut self,
+        records: &[MetadataRecord],
+        offset_of: impl Fn(usize) -> i64,
+        delta: &mut ImageDelta,
+    ) -> Result<(), (i64, ImageError)> {
+        let mut index = 0;
+        while let Some(record) = records.get(index) {
+            let mut applied = self.add_partitions(&records[index..], delta);
+            if applied == 0 {
+                let offset = offset_of(index);
+                self.apply(record, offset, delta).map_err(|error| (offset, error))?;
+                applied = 1;
+            }
+            index += applied;
+            self.offset = offset_of(index - 1);
+        }
+        Ok(())
+    }
+
+    /// Applies the valid PartitionRecords of one topic with which `records` begins, and returns their number.
+    ///
+    /// Every node applies every partition of the cluster, so the topic's map and the delta grow once for all of them.
+    fn add_partitions(&mut self, records: &[MetadataRecord], delta: &mut ImageDelta) -> usize {
+        let Some(&MetadataRecord::Partition(PartitionRecord { topic_id, .. })) = records.first() else {
+            return 0;
+        };
+        let Some(topic) = self.topics.topic_mut(topic_id) else { return 0 };
+        let run = records.iter().map_while(|record| match record {
+            MetadataRecord::Partition(partition) if partition.topic_id == topic_id => Some(partition),
+            _ => None,
+        });
+        let count = run.clone().count();
+        topic.partitions.reserve(count);
+        let mut ids = Vec::with_capacity(count);
+        for record in run {
+            let Some(registration) = PartitionRegistration::from_record(record) else { break };
+            topic.partitions.insert(record.partition_id, registration);
+            ids.push(TopicIdPartition { topic_id, partition: record.partition_id });
+        }
+        let applied = ids.len();
+        // Merging rebuilds the whole set, which pays only if a good part of it is new.
+        if applied >= delta.partitions.len() / 8 {
+            delta.partitions.append(&mut ids.into_iter().collect());
+        } else {
+            delta.partitions.extend(ids);
+        }
+        applied
     }
 
     /// Applies the record at `offset` and adds to `delta` what it changed. After an error the image is worthless.

@@ -144,13 +144,14 @@ impl PartitionRegistration {
     }
 
     /// The registration that a record states in full. `None` if the record contradicts itself.
+    #[inline]
     pub fn from_record(record: &PartitionRecord) -> Option<PartitionRegistration> {
         Some(PartitionRegistration {
-            replicas: Replicas::from_slice(&record.replicas),
+            replicas: copied(&record.replicas),
             directories: checked_directories(&record.directories, record.replicas.len())?,
-            isr: Replicas::from_slice(&record.isr),
-            removing_replicas: Replicas::from_slice(&record.removing_replicas),
-            adding_replicas: Replicas::from_slice(&record.adding_replicas),
+            isr: copied(&record.isr),
+            removing_replicas: copied(&record.removing_replicas),
+            adding_replicas: copied(&record.adding_replicas),
             elr: optional(&record.eligible_leader_replicas),
             last_known_elr: optional(&record.last_known_elr),
             leader: record.leader,
@@ -264,6 +265,16 @@ impl PartitionRegistration {
     }
 }
 
+/// `Replicas::from_slice` without a call of `memcpy` for the usual lengths.
+#[inline(always)]
+fn copied(ids: &[i32]) -> Replicas {
+    match *ids {
+        [] => Replicas::new(),
+        [a, b, c] => Replicas::from_buf_and_len([a, b, c, 0], 3),
+        _ => Replicas::from_slice(ids),
+    }
+}
+
 fn changed(new: &Option<Vec<i32>>, old: &Replicas) -> Replicas {
     new.as_ref().map_or_else(|| old.clone(), |new| Replicas::from_slice(new))
 }
@@ -273,6 +284,7 @@ fn optional(ids: &Option<Vec<i32>>) -> Replicas {
 }
 
 /// The directories of `replicas` replicas: partitions made before directories had ids say none at all.
+#[inline]
 fn checked_directories(ids: &[Uuid], replicas: usize) -> Option<Directories> {
     if ids.is_empty() {
         return Some(core::iter::repeat_n(directory::MIGRATING, replicas).collect());

@@ -45,13 +45,11 @@ impl Core {
         epoch: i32,
         records: &[MetadataRecord],
     ) {
-        for (record, offset) in records.iter().zip(base_offset..) {
-            if let Err(e) = self.image.apply(record, offset, &mut self.delta) {
-                return self.halt(
-                    ctx,
-                    alloc::format!("Error replaying metadata log record at offset {offset}: {e}"),
-                );
-            }
+        if let Err((offset, e)) =
+            self.image.apply_all(records, |index| base_offset + index as i64, &mut self.delta)
+        {
+            return self
+                .halt(ctx, alloc::format!("Error replaying metadata log record at offset {offset}: {e}"));
         }
         // Batches of the quorum's own have offsets too.
         self.image.offset = last_offset;

@@ -8,7 +8,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use wire::batch::{Batch, BatchError, BatchHeader, Batches, ControlRecord};
 use wire::drive::Endpoint;
-use wire::records::{KRaftVersionRecord, LeaderChangeMessage, MetadataRecord, VotersRecord};
+use wire::records::{KRaftVersionRecord, LeaderChangeMessage, MetadataRecord, PartitionRecord, VotersRecord};
 use wire::records::{leader_change_message, voters_record};
 use wire::{Codecs, DecodeError, Reader, Rope, Uuid, Writer};
 
@@ -19,6 +19,8 @@ const FRAME_VERSION: u32 = 1;
 
 /// A batch is not larger than this when it is decompressed.
 pub(super) const DECOMPRESSED_LIMIT: usize = 64 << 20;
+/// Memory is reserved for at most this many records of a batch before they are read: the most of one request.
+const MAX_RESERVED_RECORDS: i32 = 10_000;
 
 /// Why what stands in a log or snapshot cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -60,6 +62,43 @@ pub(super) fn decode_record(offset: i64, value: Option<&[u8]>) -> Result<Metadat
     let record = MetadataRecord::decode_fields(key, &mut r, version)?;
     r.finish()?;
     Ok(record)
+}
+
+/// The fast path of [`decode_record`] for a PartitionRecord, of which every node reads one for each partition of the
+/// cluster. Returns `None` for other records, and for one with a reassignment, tagged fields or 127 replicas or more.
+#[inline(always)]
+fn usual_partition_record(value: &[u8]) -> Option<PartitionRecord> {
+    // The frame version, the kind of record and its version.
+    let [1, 3, 1 | 2, rest @ ..] = value else { return None };
+    let (partition_id, rest) = rest.split_first_chunk()?;
+    let (topic_id, rest) = rest.split_first_chunk()?;
+    let (replicas, rest) = short_array(rest)?;
+    let (isr, rest) = short_array(rest)?;
+    // Two empty arrays: the replicas that a reassignment removes and adds.
+    let [1, 1, rest @ ..] = rest else { return None };
+    let (leader, rest) = rest.split_first_chunk()?;
+    let (leader_epoch, rest) = rest.split_first_chunk()?;
+    let (partition_epoch, rest) = rest.split_first_chunk()?;
+    let (directories, [0]) = short_array(rest)? else { return None };
+    Some(PartitionRecord {
+        partition_id: i32::from_be_bytes(*partition_id),
+        topic_id: Uuid(*topic_id),
+        replicas: replicas.iter().copied().map(i32::from_be_bytes).collect(),
+        isr: isr.iter().copied().map(i32::from_be_bytes).collect(),
+        leader: i32::from_be_bytes(*leader),
+        leader_epoch: i32::from_be_bytes(*leader_epoch),
+        partition_epoch: i32::from_be_bytes(*partition_epoch),
+        directories: directories.iter().copied().map(Uuid).collect(),
+        ..PartitionRecord::default()
+    })
+}
+
+/// Splits off a compact array of elements of `N` bytes whose length takes one byte.
+#[inline(always)]
+fn short_array<const N: usize>(bytes: &[u8]) -> Option<(&[[u8; N]], &[u8])> {
+    let [len_plus_one @ 1..0x80, rest @ ..] = bytes else { return None };
+    let (elements, rest) = rest.split_at_checked(usize::from(len_plus_one - 1) * N)?;
+    Some((elements.as_chunks().0, rest))
 }
 
 /// A batch, read.
@@ -113,10 +152,13 @@ fn read_batch(batch: &Batch, codecs: &dyn Codecs) -> Result<MetadataBatch, Recor
         let control = records.iter().map(|record| ControlRecord::of(&record?)).collect::<Result<_, _>>();
         Content::Control(control?)
     } else {
-        let mut data = Vec::with_capacity(batch.header.record_count.clamp(0, 4_096) as usize);
+        let mut data = Vec::with_capacity(batch.header.record_count.clamp(0, MAX_RESERVED_RECORDS) as usize);
         for record in &records {
             let record = record?;
-            data.push(decode_record(record.offset, record.value)?);
+            match record.value.and_then(usual_partition_record) {
+                Some(partition) => data.push(MetadataRecord::Partition(partition)),
+                None => data.push(decode_record(record.offset, record.value)?),
+            }
         }
         Content::Data(data)
     };
@@ -175,4 +217,38 @@ pub(super) fn voter_set(record: &VotersRecord) -> VoterSet {
         ),
     };
     VoterSet::new(record.voters.iter().map(node).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::vec;
+
+    use super::*;
+
+    #[test]
+    fn the_fast_path_agrees_with_the_decoder_on_every_changed_byte() {
+        let record = PartitionRecord {
+            partition_id: 7,
+            topic_id: Uuid([9; 16]),
+            replicas: vec![1, 2, 3],
+            isr: vec![3, 1],
+            leader: 3,
+            leader_epoch: 4,
+            partition_epoch: 5,
+            directories: vec![Uuid([200; 16]), Uuid([201; 16]), Uuid([202; 16])],
+            ..PartitionRecord::default()
+        };
+        let value = encode_record(&record.clone().into(), i16::MAX);
+        assert_eq!(usual_partition_record(&value), Some(record));
+        for at in 0..value.len() {
+            assert_eq!(usual_partition_record(&value[..at]), None);
+            for byte in 0..=u8::MAX {
+                let mut changed = value.clone();
+                changed[at] = byte;
+                if let Some(fast) = usual_partition_record(&changed) {
+                    assert_eq!(decode_record(0, Some(&changed)), Ok(fast.into()), "byte {at} is {byte}");
+                }
+            }
+        }
+    }
 }

@@ -7,6 +7,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use wire::ErrorCode;
 use wire::drive::Instant;
+use wire::sorted::Cursor;
 
 use super::ReplicaManager;
 use super::isr::BrokerStanding;
@@ -142,9 +143,15 @@ impl ReplicaManager {
             };
             gone.extend(self.table.iter().filter(|(_, p)| !known(p)).map(|(ix, _)| ix));
         } else {
+            let (mut recent, mut cursor) = (None::<&Arc<TopicImage>>, Cursor::default());
             for id in &delta.partitions {
-                let Some(topic) = image.topics.topic(id.topic_id) else { continue };
-                let Some(registration) = topic.partitions.get(&id.partition) else { continue };
+                recent = recent
+                    .filter(|topic| topic.id == id.topic_id)
+                    .or_else(|| image.topics.topic(id.topic_id));
+                let Some(topic) = recent else { continue };
+                let Some(registration) = topic.partitions.get_from(&mut cursor, &id.partition) else {
+                    continue;
+                };
                 changed(topic, id.partition, registration);
             }
             for (id, topic) in &delta.topics_deleted {

@@ -75,7 +75,12 @@ impl ReplicaManager {
         let Some(leader) = self.fetchers.leader_of.remove(&ix) else { return };
         let partition = self.table.get(ix);
         let id = TopicIdPartition { topic_id: partition.topic_id, partition: partition.index };
-        self.fetchers.by_leader.get_mut(&leader).expect("a followed partition has its fetcher").remove(id);
+        let fetcher = self.fetchers.of_leader(leader).expect("a followed partition has its fetcher");
+        let before = fetcher.deadline();
+        fetcher.remove(id);
+        if fetcher.deadline() != before {
+            self.fetchers.update_deadline();
+        }
         self.fetchers.wants_to_send(leader);
     }
 
@@ -148,6 +153,7 @@ impl ReplicaManager {
         for (leader, _) in core::mem::take(&mut self.fetchers.by_leader) {
             ctx.net.disconnect(ctx.now, ctx.out, Peer::Broker(leader), ConnClass::Fetcher);
         }
+        self.fetchers.update_deadline();
     }
 
     /// Lets every fetcher that may have something to ask for ask for it; those without partitions end.
@@ -181,9 +187,10 @@ impl ReplicaManager {
 
     #[inline(never)]
     fn send_fetch(&mut self, ctx: &mut Ctx<'_>, leader: i32) {
-        let Some(mut fetcher) = self.fetchers.by_leader.get_mut(&leader) else { return };
+        let Some(mut fetcher) = self.fetchers.of_leader(leader) else { return };
         if fetcher.len == 0 {
             self.fetchers.by_leader.remove(&leader);
+            self.fetchers.update_deadline();
             return ctx.net.disconnect(ctx.now, ctx.out, Peer::Broker(leader), ConnClass::Fetcher);
         }
         if fetcher.in_flight || fetcher.busy > 0 {
@@ -204,12 +211,15 @@ impl ReplicaManager {
             session_epoch: fetcher.session_epoch,
         };
         let forgotten = fetcher.name_partitions(&self.table, self.settings.fetch_max_bytes);
-        fetcher.look_again = None;
+        let waited = fetcher.look_again.take().is_some();
         if fetcher.in_session.is_empty() && forgotten.is_empty() {
             // Nothing else will tell when the quota allows something again.
             let throttled = |f: &Followed| f.state == State::Throttled;
             let waits = !fetcher.listed.is_empty() && fetcher.followed.iter().any(|(_, f)| throttled(f));
             fetcher.look_again = waits.then(|| ctx.now.mono + self.settings.fetch_backoff);
+            if waits || waited {
+                self.fetchers.update_deadline();
+            }
             return;
         }
         fetcher.in_flight = true;
@@ -219,6 +229,9 @@ impl ReplicaManager {
         ctx.net.call_with(ctx.now, ctx.out, to, api, timeout, call, |correlation_id, client_id| {
             fetch_form::encode(correlation_id, client_id, &head, &fetcher.asks, &forgotten)
         });
+        if waited {
+            self.fetchers.update_deadline();
+        }
     }
 
     /// A fetcher's request was answered, or failed.
@@ -283,12 +296,13 @@ impl ReplicaManager {
         let Some(answer) = answer else {
             fetcher.begin_anew(true);
             fetcher.delay_all(retry_at);
-            return;
+            return self.fetchers.update_deadline();
         };
         let named = answer.partitions.iter().map(|arrived| arrived.id);
         if !fetcher.session_answered(answer.error, answer.session_id, named) {
             if answer.error == ErrorCode::FETCH_SESSION_TOPIC_ID_ERROR {
                 fetcher.delay_all(retry_at);
+                self.fetchers.update_deadline();
             }
             return;
         }
@@ -349,7 +363,9 @@ impl ReplicaManager {
                 self.ask_offset(ctx, FetchCall { what, ..*call });
             }
             Err(Trouble::Failed) => self.stop_fetching(ix),
-            Err(Trouble::Retry) => fetcher.delay(slot, ctx.now.mono + self.settings.fetch_backoff),
+            Err(Trouble::Retry) => {
+                self.fetchers.delay(call, slot, ctx.now.mono + self.settings.fetch_backoff)
+            }
         }
     }
 
@@ -496,6 +512,9 @@ impl ReplicaManager {
 
     /// Delayed partitions whose time has come take part again.
     pub(super) fn resume_delayed(&mut self, now: Instant) {
+        if self.fetchers.deadline().is_none_or(|at| at > now) {
+            return;
+        }
         let Fetchers { by_leader, to_send, .. } = &mut self.fetchers;
         for (leader, fetcher) in by_leader {
             let mut any = false;
@@ -514,5 +533,6 @@ impl ReplicaManager {
                 to_send.push(*leader);
             }
         }
+        self.fetchers.update_deadline();
     }
 }

@@ -5,7 +5,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use wire::direct::fetch::Ask;
 use wire::drive::Instant;
-use wire::sorted::SortedMap;
+use wire::sorted::{Cursor, SortedMap};
 use wire::{ErrorCode, Uuid};
 
 use super::fetcher::FetchCall;
@@ -104,6 +104,11 @@ impl Fetcher {
         }
     }
 
+    /// When one of its delayed or throttled partitions may try again.
+    pub fn deadline(&self) -> Option<Instant> {
+        self.delayed.first().map(|(at, _)| *at).into_iter().chain(self.look_again).min()
+    }
+
     #[inline]
     pub fn get(&mut self, slot: u32) -> &mut Followed {
         self.followed.get_mut(slot).expect("a followed partition")
@@ -155,7 +160,7 @@ impl Fetcher {
     }
 
     /// Takes a partition out of the requests for a while.
-    pub fn delay(&mut self, slot: u32, until: Instant) {
+    fn delay(&mut self, slot: u32, until: Instant) {
         let followed = self.get(slot);
         if let State::Delayed(_) = followed.state {
             return;
@@ -300,20 +305,47 @@ pub(super) struct Fetchers {
     pub made: u64,
     /// Leaders whose fetcher may have something to send.
     pub to_send: Vec<i32>,
+    /// The earliest [`Fetcher::deadline`]. It is read after every input, so it is not computed from all fetchers.
+    deadline: Option<Instant>,
+    /// The fetcher that was used last: a response and the next request look it up several times.
+    recent: Cursor,
 }
 
 impl Fetchers {
     /// When a delayed or throttled partition may try again.
     #[inline]
     pub fn deadline(&self) -> Option<Instant> {
-        let rests = |f: &Fetcher| f.look_again.is_some() || !f.delayed.is_empty();
-        if self.by_leader.values().any(rests) { self.end_of_rest() } else { None }
+        self.deadline
     }
 
+    /// Must be called after a change of a fetcher's `delayed` or `look_again`, and after the removal of a fetcher.
     #[cold]
-    fn end_of_rest(&self) -> Option<Instant> {
-        let all = self.by_leader.values();
-        all.flat_map(|f| f.delayed.first().map(|(at, _)| *at).into_iter().chain(f.look_again)).min()
+    pub fn update_deadline(&mut self) {
+        self.deadline = self.earliest_deadline();
+    }
+
+    fn earliest_deadline(&self) -> Option<Instant> {
+        self.by_leader.values().filter_map(Fetcher::deadline).min()
+    }
+
+    /// Takes a partition of the call's fetcher out of the requests for a while.
+    pub fn delay(&mut self, call: &FetchCall, slot: u32, until: Instant) {
+        let Some(fetcher) = self.of_call(call) else { return };
+        fetcher.delay(slot, until);
+        let own = fetcher.deadline();
+        self.deadline = self.deadline.into_iter().chain(own).min();
+    }
+
+    pub fn check_invariants(&self) {
+        assert_eq!(self.deadline, self.earliest_deadline(), "the cached deadline is that of the fetchers");
+    }
+
+    #[inline(always)]
+    pub fn of_leader(&mut self, leader: i32) -> Option<&mut Fetcher> {
+        match self.by_leader.len() {
+            ..=4 => self.by_leader.get_mut(&leader),
+            _ => self.by_leader.get_mut_from(&mut self.recent, &leader),
+        }
     }
 
     #[inline]
@@ -325,7 +357,7 @@ impl Fetchers {
 
     #[inline(always)]
     pub fn of_call(&mut self, call: &FetchCall) -> Option<&mut Fetcher> {
-        self.by_leader.get_mut(&call.leader).filter(|f| f.number == call.fetcher)
+        self.of_leader(call.leader).filter(|f| f.number == call.fetcher)
     }
 }
 

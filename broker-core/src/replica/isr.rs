@@ -167,6 +167,11 @@ pub struct Brokers(pub Vec<BrokerStanding>);
 
 impl Brokers {
     fn find(&self, id: i32) -> Option<&BrokerStanding> {
+        // Ids are usually consecutive, and every fetch of a follower asks.
+        let guess = self.0.get(id.wrapping_sub(self.0.first()?.id) as usize);
+        if guess.is_some_and(|broker| broker.id == id) {
+            return guess;
+        }
         self.0.binary_search_by_key(&id, |b| b.id).ok().map(|at| &self.0[at])
     }
 

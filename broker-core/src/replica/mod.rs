@@ -489,6 +489,7 @@ impl ReplicaManager {
     /// What must hold between inputs, over everything: for the end of a run, after a restart, and now and then.
     pub fn check_invariants(&self) {
         assert!(self.ready.is_empty() && self.offline.is_empty(), "nothing is left over from an input");
+        self.fetchers.check_invariants();
         for (ix, partition) in self.table.iter() {
             partition.check_invariants(self.node_id);
             for (set, entry) in &partition.watchers {

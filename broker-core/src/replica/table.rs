@@ -1,5 +1,6 @@
 //! The replicas of this broker, found by topic and partition number.
 
+use alloc::boxed::Box;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use wire::Uuid;
@@ -30,7 +31,8 @@ impl Topic {
 /// The replicas of this broker.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Table {
-    partitions: Vec<Option<Partition>>,
+    /// Boxed, since a replica is large and the spare capacity of the list would be too.
+    partitions: Vec<Option<Box<Partition>>>,
     free: Vec<u32>,
     topics: Vec<Option<Topic>>,
     free_topics: Vec<u32>,
@@ -62,16 +64,16 @@ impl Table {
     }
 
     pub(super) fn try_get(&self, ix: PartitionIx) -> Option<&Partition> {
-        self.partitions.get(ix.0 as usize)?.as_ref()
+        self.partitions.get(ix.0 as usize)?.as_deref()
     }
 
     pub(super) fn try_get_mut(&mut self, ix: PartitionIx) -> Option<&mut Partition> {
-        self.partitions.get_mut(ix.0 as usize)?.as_mut()
+        self.partitions.get_mut(ix.0 as usize)?.as_deref_mut()
     }
 
     /// All replicas, by position.
     pub(super) fn iter(&self) -> impl Iterator<Item = (PartitionIx, &Partition)> {
-        self.partitions.iter().enumerate().filter_map(|(at, p)| Some((PartitionIx(at as u32), p.as_ref()?)))
+        self.partitions.iter().enumerate().filter_map(|(at, p)| Some((PartitionIx(at as u32), p.as_deref()?)))
     }
 
     /// The positions of all replicas.
@@ -85,11 +87,11 @@ impl Table {
         let number = usize::try_from(index).expect("the controller numbers partitions from 0");
         let ix = match self.free.pop() {
             Some(at) => {
-                self.partitions[at as usize] = Some(partition);
+                self.partitions[at as usize] = Some(Box::new(partition));
                 at
             }
             None => {
-                self.partitions.push(Some(partition));
+                self.partitions.push(Some(Box::new(partition)));
                 (self.partitions.len() - 1) as u32
             }
         };
@@ -141,6 +143,6 @@ impl Table {
                 self.by_name.remove(&gone.name);
             }
         }
-        partition
+        *partition
     }
 }

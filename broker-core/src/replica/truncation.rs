@@ -153,7 +153,7 @@ impl ReplicaManager {
                 if error == ErrorCode::FENCED_LEADER_EPOCH {
                     self.stop_fetching(ix);
                 } else {
-                    self.fetchers.of_call(call).expect("it is there").delay(slot, retry_at);
+                    self.fetchers.delay(call, slot, retry_at);
                 }
                 return;
             }

@@ -30,7 +30,7 @@ use alloc::vec::Vec;
 use wire::batch::Record;
 use wire::drive::{Endpoint, Instant, Now};
 use wire::error::ErrorCode;
-use wire::sorted::{SortedMap, SortedSet};
+use wire::sorted::{Cursor, SortedMap, SortedSet};
 use wire::{Codecs, Uuid};
 
 use crate::Rng;
@@ -225,12 +225,18 @@ impl Consumer {
 
     /// The offset of the next record of a partition, once it is known.
     pub fn position(&self, partition: &TopicPartition) -> Option<i64> {
-        let state = self.partitions.get(&self.key_of(partition)?)?;
-        match state.state {
-            FetchState::AwaitReset { .. } | FetchState::Initializing => None,
-            FetchState::AwaitValidation | FetchState::Fetching => {
-                state.position.map(|position| position.offset)
-            }
+        self.partitions.get(&self.key_of(partition)?)?.known_offset()
+    }
+
+    /// Returns a function that does what [`position`](Self::position) does, faster for partitions in ascending order.
+    pub(crate) fn positions(&self) -> impl FnMut(&TopicPartition) -> Option<i64> {
+        let (mut recent, mut cursor) = (None::<(Arc<str>, TopicIndex)>, Cursor::default());
+        move |partition| {
+            let topic = match &recent {
+                Some((name, index)) if Arc::ptr_eq(name, &partition.topic) => *index,
+                _ => recent.insert((partition.topic.clone(), self.key_of(partition)?.0)).1,
+            };
+            self.partitions.get_from(&mut cursor, &(topic, partition.partition))?.known_offset()
         }
     }
 

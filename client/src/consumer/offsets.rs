@@ -14,7 +14,7 @@ use wire::messages::offset_for_leader_epoch_request::{
     OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
 };
 use wire::messages::offset_for_leader_epoch_response::EpochEndOffset;
-use wire::sorted::SortedMap;
+use wire::sorted::{Cursor, SortedMap};
 
 use super::fetcher::lost;
 use super::position::{FetchState, LeaderAndEpoch, Position, ResetTo};
@@ -38,9 +38,11 @@ impl Consumer {
         let mut validations: SortedMap<i32, Vec<(Key, Position)>> = SortedMap::new();
         let mut undefined = Vec::new();
         let unsettled: Vec<Key> = self.unsettled.iter().copied().collect();
+        let mut cursor = Cursor::default();
         for key in unsettled {
             let current = LeaderAndEpoch::of(self.net.metadata.partition(key.0, key.1));
-            let state = self.partitions.get_mut(&key).expect("unsettled partitions are assigned");
+            let state =
+                self.partitions.get_mut_from(&mut cursor, &key).expect("unsettled partitions are assigned");
             if state.state == FetchState::Initializing {
                 if self.group.is_some() {
                     // The group's coordinator is asked first.
@@ -270,7 +272,9 @@ impl Consumer {
             return;
         }
         let mut by_leader: SortedMap<i32, Vec<Key>> = SortedMap::new();
-        for &key in self.ends_wanted.iter().filter(|key| self.partitions.contains_key(key)) {
+        let mut cursor = Cursor::default();
+        for &key in self.ends_wanted.iter().filter(|key| self.partitions.get_from(&mut cursor, key).is_some())
+        {
             match self.net.metadata.leader(key.0, key.1) {
                 Some(leader) => by_leader.entry(leader).or_default().push(key),
                 None => self.net.metadata.request_update(),

@@ -143,6 +143,16 @@ impl PartitionState {
         }
     }
 
+    /// The offset of the next record, unless it is still to be looked up.
+    pub fn known_offset(&self) -> Option<i64> {
+        match self.state {
+            FetchState::AwaitReset { .. } | FetchState::Initializing => None,
+            FetchState::AwaitValidation | FetchState::Fetching => {
+                self.position.map(|position| position.offset)
+            }
+        }
+    }
+
     /// Whether records may be fetched and handed out.
     pub fn is_fetchable(&self) -> bool {
         !self.paused && !self.pending_revocation && self.state == FetchState::Fetching

@@ -151,14 +151,17 @@ impl ReaderClient {
 
     fn find_ended(&mut self, out: &mut Outputs) {
         let consumer = &self.consumer;
+        let mut position_of = consumer.positions();
         self.left.retain(|partition, end| {
-            let (Some(end), Some(position)) = (*end, consumer.position(partition)) else { return true };
+            let Some(end) = *end else { return true };
+            let Some(position) = position_of(partition) else { return true };
             if position >= end {
                 let partition = partition.clone();
                 out.event(|| ClientEvent::EndReached { partition, position });
             }
             position < end
         });
+        drop(position_of);
         // A topic that does not exist has nothing to read.
         let metadata = consumer.metadata();
         self.unknown.retain(|topic| {

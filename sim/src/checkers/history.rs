@@ -191,6 +191,9 @@ impl Partition {
 #[derive(Clone, Debug, Default)]
 pub struct History {
     partitions: Vec<Partition>,
+    topic_numbers: BTreeMap<String, usize>,
+    /// By topic number and partition.
+    index: BTreeMap<(usize, i32), PartitionIndex>,
     /// By the last bits of a partition's number: the place that was asked for last.
     recent: [usize; 8],
     /// By topic and client: a program that copies puts the same messages into another topic.
@@ -227,8 +230,10 @@ impl Compaction<'_> {
 impl History {
     /// The place of a partition, if it has one.
     pub fn find(&self, topic: &str, partition: i32) -> Option<PartitionIndex> {
-        let known = self.partitions.iter().position(|p| p.is(topic, partition));
-        known.map(PartitionIndex)
+        if self.partitions.len() <= 16 {
+            return self.partitions.iter().position(|p| p.is(topic, partition)).map(PartitionIndex);
+        }
+        self.index.get(&(*self.topic_numbers.get(topic)?, partition)).copied()
     }
 
     /// The place of a partition; new ones are added.
@@ -245,11 +250,12 @@ impl History {
     fn find_or_add(&mut self, topic: &str, partition: i32) -> PartitionIndex {
         self.find(topic, partition).unwrap_or_else(|| {
             let (slots, displaced, unplaced) = (Slots::default(), Vec::new(), Vec::new());
-            let known = self.partitions.iter().find(|p| p.topic == topic).map(|p| p.topic_number);
-            let next = self.partitions.iter().map(|p| p.topic_number + 1).max().unwrap_or(0);
+            let next = self.topic_numbers.len();
+            let topic_number = *self.topic_numbers.entry(topic.to_owned()).or_insert(next);
+            self.index.insert((topic_number, partition), PartitionIndex(self.partitions.len()));
             self.partitions.push(Partition {
                 topic: topic.to_owned(),
-                topic_number: known.unwrap_or(next),
+                topic_number,
                 partition,
                 slots,
                 displaced,

@@ -4,6 +4,7 @@
 //! to a log of which nobody expects anything any more. What they say of it is no news of the next topic of that name.
 //! A topic's id tells them apart, and a broker tells it when it opens a log.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use broker_core::event::{Event, TopicPartition, Uuid};
@@ -15,7 +16,7 @@ pub struct Incarnations {
     current: SortedMap<Arc<str>, Uuid>,
     gone: SortedSet<Uuid>,
     /// By broker and partition: of which topic the log is that was opened last.
-    held: SortedMap<(i32, TopicPartition), Uuid>,
+    held: BTreeMap<(i32, TopicPartition), Uuid>,
 }
 
 impl Incarnations {

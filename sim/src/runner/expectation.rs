@@ -123,6 +123,9 @@ pub(super) enum Clock {
     Windows,
 }
 
+/// The fields of an expectation on partitions that come from the metadata.
+const METADATA_FIELDS: [&str; 6] = ["leader", "leader_epoch", "replicas", "isr", "isr_size", "elr"];
+
 /// Looks at an expectation again and again.
 struct Eye<'a> {
     expect: &'a Expect,
@@ -130,6 +133,10 @@ struct Eye<'a> {
     glance: Option<Expect>,
     /// Whether whole logs have to be read.
     reads: bool,
+    /// Whether the result depends on the committed states of partitions alone.
+    metadata_only: bool,
+    /// The version of those states for which `found` was computed.
+    version: Option<u64>,
     found: Result<String, String>,
     /// What whole logs told last: with how many changes, when, and until when that is enough.
     told: Option<((u64, usize), u64, u64)>,
@@ -151,6 +158,9 @@ impl<'a> Eye<'a> {
             expect,
             glance: (!quick.is_empty()).then(|| Expect { fields: quick, ..expect.clone() }),
             reads: !slow.is_empty() || matches!(expect.on, Subject::Violation(_)),
+            metadata_only: matches!(expect.on, Subject::Topic(_) | Subject::Partition(..))
+                && expect.fields.iter().all(|(field, _)| METADATA_FIELDS.contains(&field.as_str())),
+            version: None,
             found: Err(String::new()),
             told: None,
             until: 0,
@@ -170,6 +180,10 @@ impl<'a> Eye<'a> {
     }
 
     fn holds(&mut self, player: &Player, world: &World) -> bool {
+        let version = player.observer.partitions_version;
+        if self.metadata_only && self.version.replace(version) == Some(version) {
+            return self.found.is_ok();
+        }
         if !self.reads {
             self.found = evaluate::holds(self.expect, &Look { player, world });
         } else if let Some(found) = self.at_a_glance(player, world) {

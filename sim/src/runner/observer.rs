@@ -89,6 +89,8 @@ pub struct Observer {
     pub partitions: SortedMap<(String, i32), PartitionState>,
     /// How often one of them changed.
     pub partition_changes: u64,
+    /// Grows with every change of `partitions` in a simulated run: also with deletions, and with a new controller.
+    pub(super) partitions_version: u64,
     /// Those that had no leader when setting `min.insync.replicas` cleared their ELR and their last known leader. Kafka
     /// elects nobody there without an unclean election (`scenarios/anomalies/A56.json`).
     pub stranded: SortedSet<(String, i32)>,
@@ -172,6 +174,7 @@ impl Observer {
             damage: DamageEvents::default(),
             group_history: None,
             partition_changes: 0,
+            partitions_version: 0,
             clients: clients.collect(),
             consoles: SortedMap::new(),
             node_events: SortedMap::new(),

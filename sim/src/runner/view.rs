@@ -308,9 +308,8 @@ impl Look<'_> {
 
     /// The partitions of a topic, as the controller has committed them.
     fn states(&self, topic: &str) -> impl Iterator<Item = (i32, &PartitionState)> {
-        let from = self.player.observer.partitions.range((topic.to_owned(), 0)..);
-        from.take_while(move |((name, _), _)| name == topic)
-            .map(|((_, partition), state)| (*partition, state))
+        let all = self.player.observer.partitions.range((topic.to_owned(), 0)..=(topic.to_owned(), i32::MAX));
+        all.map(|((_, partition), state)| (*partition, state))
     }
 
     /// Whether a broker is fenced as far as the controllers (or, without any, the brokers) know.

@@ -4,7 +4,7 @@
 //! also knows when a key has become stale. Equal times are taken in the order in which the keys' sequence numbers were
 //! drawn.
 
-use std::cmp::Reverse;
+use std::cmp::{Ordering, Reverse};
 use std::collections::BinaryHeap;
 
 use super::time::SimTime;
@@ -68,7 +68,7 @@ const _: () = assert!(KINDS.len() <= 1 << KIND_BITS);
 pub struct Seq(u64);
 
 /// One thing that will happen.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Key {
     at: u64,
     seq_and_kind: u64,
@@ -76,6 +76,32 @@ pub struct Key {
     pub a: u32,
     /// Second word, see [`Kind`].
     pub b: u32,
+}
+
+/// Sequence numbers are unique, so the two words need no comparison.
+impl Ord for Key {
+    #[inline(always)]
+    fn cmp(&self, other: &Key) -> Ordering {
+        self.order().cmp(&other.order())
+    }
+}
+
+impl PartialOrd for Key {
+    #[inline(always)]
+    fn partial_cmp(&self, other: &Key) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+
+    /// The heap compares with `le` and `ge`, which need no `Ordering` this way.
+    #[inline(always)]
+    fn le(&self, other: &Key) -> bool {
+        self.order() <= other.order()
+    }
+
+    #[inline(always)]
+    fn ge(&self, other: &Key) -> bool {
+        self.order() >= other.order()
+    }
 }
 
 impl Key {

@@ -236,7 +236,7 @@ impl ChunkStore {
         let chunk = &mut self.chunks[id.0 as usize];
         chunk.refs = 0;
         chunk.tail_from = len;
-        chunk.pieces.push((0, bytes));
+        chunk.pieces = vec![(0, bytes)];
         Extent { chunk: id, from: 0, len }
     }
 

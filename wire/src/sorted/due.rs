@@ -1,24 +1,28 @@
 //! [`DueSet`]: what waits for its time.
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
 
 /// So many keys are kept without an order.
 const FEW: usize = 8;
+/// The longest queue of ascending keys. Removing a key from its middle moves up to half of them.
+const MAX_QUEUED: usize = 256;
 
 /// A set whose first key is asked for after every input, and whose keys mostly go before their time has come.
 ///
-/// Usually there are a few, and a short list holds them. There may be any number: the others are in a tree.
+/// Usually there are a few, and a short list holds them. There may be any number. Timeouts of equal length
+/// arrive in ascending order and go into a queue, and all other keys into a tree.
 #[derive(Clone, Debug)]
 pub struct DueSet<K> {
     first: Option<K>,
     few: Vec<K>,
+    queue: VecDeque<K>,
     others: BTreeSet<K>,
 }
 
 impl<K> Default for DueSet<K> {
     fn default() -> Self {
-        Self { first: None, few: Vec::new(), others: BTreeSet::new() }
+        Self { first: None, few: Vec::new(), queue: VecDeque::new(), others: BTreeSet::new() }
     }
 }
 
@@ -36,10 +40,31 @@ impl<K: Copy + Ord> DueSet<K> {
         } else if self.few.contains(&key) {
             return;
         }
-        if self.few.len() < FEW && self.others.is_empty() {
+        if self.few.len() < FEW && self.queue.is_empty() && self.others.is_empty() {
             self.few.push(key);
         } else {
+            self.insert_among_many(key);
+        }
+    }
+
+    #[inline(never)]
+    fn insert_among_many(&mut self, key: K) {
+        let is_last = self.queue.back().is_none_or(|last| *last < key);
+        if is_last && self.queue.len() < MAX_QUEUED && !self.others.contains(&key) {
+            self.queue.push_back(key);
+        } else if is_last || self.queue.binary_search(&key).is_err() {
             self.others.insert(key);
+        }
+    }
+
+    #[inline(never)]
+    fn remove_among_many(&mut self, key: &K) -> bool {
+        if self.queue.front() == Some(key) {
+            return self.queue.pop_front().is_some();
+        }
+        match self.queue.binary_search(key) {
+            Ok(at) => self.queue.remove(at).is_some(),
+            Err(_) => self.others.remove(key),
         }
     }
 
@@ -47,11 +72,12 @@ impl<K: Copy + Ord> DueSet<K> {
     pub fn remove(&mut self, key: &K) -> bool {
         match self.few.iter().position(|other| other == key) {
             Some(at) => _ = self.few.swap_remove(at),
-            None if self.others.remove(key) => {}
+            None if self.remove_among_many(key) => {}
             None => return false,
         }
         if self.first == Some(*key) {
-            self.first = self.few.iter().chain(self.others.first()).min().copied();
+            let ordered = self.queue.front().into_iter().chain(self.others.first());
+            self.first = self.few.iter().chain(ordered).min().copied();
         }
         true
     }

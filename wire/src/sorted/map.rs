@@ -15,6 +15,15 @@ pub struct SortedMap<K, V> {
     entries: Vec<(K, V)>,
 }
 
+/// The position of the last lookup in a map, which speeds up lookups of ascending keys.
+///
+/// It is only a hint: results are right even if the map has changed, or is another one.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Cursor(usize);
+
+/// How many entries from a cursor on are compared before a binary search.
+const CURSOR_REACH: usize = 4;
+
 /// Goes through the entries of a map.
 pub struct Iter<'a, K, V>(slice::Iter<'a, (K, V)>);
 
@@ -44,6 +53,11 @@ impl<K, V> SortedMap<K, V> {
 
     pub fn clear(&mut self) {
         self.entries.clear();
+    }
+
+    /// Reserves memory for `additional` entries. An empty map takes no more than that.
+    pub fn reserve(&mut self, additional: usize) {
+        self.entries.reserve(additional);
     }
 
     pub fn iter(&self) -> Iter<'_, K, V> {
@@ -113,6 +127,27 @@ impl<K: Ord, V> SortedMap<K, V> {
     fn find_to_insert(&self, key: &K) -> Result<usize, usize> {
         let behind = self.entries.last().is_none_or(|(last, _)| last < key);
         if behind { Err(self.entries.len()) } else { self.find(key) }
+    }
+
+    /// As [`find`](Self::find), but first tries the entries at and just after `cursor`, and leaves it at the result.
+    #[inline]
+    fn find_from(&self, cursor: &mut Cursor, key: &K) -> Option<usize> {
+        let mut near = self.entries.iter().enumerate().skip(cursor.0).take(CURSOR_REACH);
+        let found = near.find(|(_, (other, _))| other == key).map(|(at, _)| at);
+        cursor.0 = found.or_else(|| self.find(key).ok())?;
+        Some(cursor.0)
+    }
+
+    /// As [`get`](Self::get), without a search if `key` is that of the last lookup with `cursor` or follows it closely.
+    #[inline]
+    pub fn get_from(&self, cursor: &mut Cursor, key: &K) -> Option<&V> {
+        self.find_from(cursor, key).map(|at| &self.entries[at].1)
+    }
+
+    /// As [`get_from`](Self::get_from), with a value that can be changed.
+    #[inline]
+    pub fn get_mut_from(&mut self, cursor: &mut Cursor, key: &K) -> Option<&mut V> {
+        self.find_from(cursor, key).map(|at| &mut self.entries[at].1)
     }
 
     pub fn get<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&V>

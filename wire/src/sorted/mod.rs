@@ -11,7 +11,7 @@ mod map;
 mod set;
 
 pub use due::DueSet;
-pub use map::{Entry, Iter, IterMut, SortedMap};
+pub use map::{Cursor, Entry, Iter, IterMut, SortedMap};
 pub use set::SortedSet;
 
 use core::ops::{Bound, Range, RangeBounds};

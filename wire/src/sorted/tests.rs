@@ -5,7 +5,16 @@ use alloc::vec::Vec;
 
 use proptest::prelude::*;
 
-use super::{DueSet, SortedMap, SortedSet};
+use super::{Cursor, DueSet, SortedMap, SortedSet};
+
+#[test]
+fn ascending_keys_beyond_the_queue_stay_in_order_and_unique() {
+    let mut due = DueSet::default();
+    (0..1000).chain(0..1000).for_each(|key| due.insert(key));
+    assert!((0..500).all(|key| due.remove(&key)));
+    (400..1100).for_each(|key| due.insert(key));
+    assert!(core::iter::from_fn(|| due.pop_first()).eq(400..1100));
+}
 
 proptest! {
     #[test]
@@ -25,6 +34,7 @@ proptest! {
     #[test]
     fn a_map_answers_as_a_tree_does(steps in prop::collection::vec((0..8u8, 0..24u8, any::<u16>()), 0..120)) {
         let (mut map, mut tree) = (SortedMap::new(), BTreeMap::new());
+        let mut cursor = Cursor::default();
         for (what, key, value) in steps {
             match what {
                 0..=2 => prop_assert_eq!(map.insert(key, value), tree.insert(key, value)),
@@ -47,6 +57,7 @@ proptest! {
             }
             prop_assert!(map.iter().eq(&tree));
             prop_assert_eq!(map.get(&key), tree.get(&key));
+            prop_assert_eq!(map.get_from(&mut cursor, &key), tree.get(&key));
             prop_assert_eq!(map.first_key_value(), tree.first_key_value());
         }
         prop_assert!(map.into_iter().eq(tree));

@@ -28,6 +28,8 @@ pub struct Raise {
     /// By topic: the nodes that have another value, or had until this instant: a broker applies partitions before
     /// settings, and what it does then is told when its step is over.
     unheard: SortedMap<String, SortedMap<i32, Option<SimTime>>>,
+    /// After this time, a node of `unheard` is removed even if no metadata arrives.
+    next_expiry: Option<SimTime>,
     /// By partition: the offsets that were committed meanwhile, and that an eligible replica may not have.
     raced: SortedMap<(String, i32), Range<i64>>,
 }
@@ -50,7 +52,10 @@ impl Raise {
     pub fn look<'a>(&mut self, at: SimTime, nodes: impl Iterator<Item = (i32, &'a Node)> + Clone) {
         // Most steps of a run bring no metadata to anybody.
         let applied = nodes.clone().map(|(id, node)| (id, node.image().offset));
-        if self.unheard.is_empty() && applied.clone().eq(self.looked.iter().copied()) {
+        if applied.clone().eq(self.looked.iter().copied()) && !self.looked.is_empty() {
+            if self.next_expiry.is_some_and(|expiry| at > expiry) {
+                self.expire(at);
+            }
             return;
         }
         self.looked.clear();
@@ -71,6 +76,17 @@ impl Raise {
                 }
             }
         }
+        self.expire(at);
+    }
+
+    /// Removes the nodes that applied a value more than a step ago.
+    fn expire(&mut self, at: SimTime) {
+        self.unheard.retain(|_, nodes| {
+            nodes.retain(|_, heard| heard.is_none_or(|heard| at.0 <= heard.0 + STEP));
+            !nodes.is_empty()
+        });
+        let heard = self.unheard.values().flat_map(|nodes| nodes.values().flatten());
+        self.next_expiry = heard.min().map(|heard| SimTime(heard.0 + STEP));
     }
 
     /// Whether some node has not heard of a value, or all only just have.

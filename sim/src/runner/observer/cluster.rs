@@ -24,6 +24,7 @@ impl Observer {
                 self.damage.partition_changed(&key, before, after, Nodes { world, procs: &self.nodes });
                 self.judge.changed(at, partition, before, after);
                 self.partition_changes += 1;
+                self.partitions_version += 1;
                 if after.leader >= 0 {
                     self.stranded.remove(&key);
                 } else if *reason == ChangeReason::ConfigChange {
@@ -58,6 +59,7 @@ impl Observer {
 
     /// A topic was deleted. There may be another one of its name already.
     pub(super) fn topic_gone(&mut self, topic: &str) {
+        self.partitions_version += 1;
         self.partitions.retain(|(t, _), _| t != topic);
         self.stranded.retain(|(t, _)| t != topic);
         if let Some(history) = &mut self.group_history {
@@ -68,6 +70,7 @@ impl Observer {
     }
 
     fn refresh(&mut self, world: &World, image: &MetadataImage) {
+        self.partitions_version += 1;
         for gone in self.judge.controller_activated(Nodes { world, procs: &self.nodes }, image) {
             self.topic_gone(&gone);
         }
@@ -98,7 +101,8 @@ impl Observer {
 
     /// A broker begins to answer for groups or transactional ids of the scenario.
     fn coordinator_moved(&mut self, at: SimTime, name: &str, partition: &TopicPartition) {
-        let count = self.partitions.keys().filter(|(topic, _)| **topic == *partition.topic).count() as i32;
+        let topic = partition.topic.to_string();
+        let count = self.partitions.range((topic.clone(), 0)..=(topic, i32::MAX)).len() as i32;
         for text in self.coordinated.by(partition, count) {
             self.tell(at, name, text, Tone::Plain);
         }

@@ -43,6 +43,10 @@ impl Content {
             return;
         }
         chunks.retain(extent.chunk);
+        // Most files of a large cluster never have a second extent.
+        if self.placed.capacity() == 0 {
+            self.placed.reserve_exact(1);
+        }
         self.placed.push(Placed { end, extent });
     }
 

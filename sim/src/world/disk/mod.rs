@@ -394,7 +394,11 @@ impl SimDisk {
     }
 
     fn lookup(&self, path: &str) -> Option<InodeId> {
-        let mut at = ROOT;
+        let below_recent = self.recent_dir.as_ref().and_then(|(recent, inode)| {
+            let rest = path.strip_prefix(recent.as_str())?;
+            (rest.is_empty() || rest.starts_with('/')).then_some((*inode, rest))
+        });
+        let (mut at, path) = below_recent.unwrap_or((ROOT, path));
         for name in path.split('/').filter(|name| !name.is_empty()) {
             let Body::Dir(dir) = &self.inodes[at as usize].body else { return None };
             at = *dir.entries.get(name)?;
@@ -404,7 +408,7 @@ impl SimDisk {
 
     /// The directory of a path, and the last name in it.
     fn parent<'p>(&mut self, path: &'p str) -> Result<(InodeId, &'p str), DiskError> {
-        let (dir, name) = path.rsplit_once('/').unwrap_or(("", path));
+        let (dir, name) = split_last_name(path);
         Ok((self.lookup_dir(dir)?, name))
     }
 
@@ -421,9 +425,9 @@ impl SimDisk {
 
     /// The directories on the way to a path, without what its last name stands for.
     fn dirs_above(&self, path: &str) -> Vec<InodeId> {
-        let mut dirs = vec![ROOT];
-        let Some((above, _)) = path.rsplit_once('/') else { return dirs };
-        for name in above.split('/').filter(|name| !name.is_empty()) {
+        let mut dirs = Vec::with_capacity(4);
+        dirs.push(ROOT);
+        for name in split_last_name(path).0.split('/').filter(|name| !name.is_empty()) {
             let Body::Dir(dir) = &self.inodes[dirs[dirs.len() - 1] as usize].body else { break };
             let Some(&next) = dir.entries.get(name) else { break };
             dirs.push(next);
@@ -551,6 +555,11 @@ impl SimDisk {
 pub struct DiskImage {
     dirs: Vec<String>,
     files: Vec<(String, Bytes)>,
+}
+
+/// Splits a path into its directory and its last name. Paths are short, so a loop is faster than `rsplit_once`.
+fn split_last_name(path: &str) -> (&str, &str) {
+    path.bytes().rposition(|byte| byte == b'/').map_or(("", path), |at| (&path[..at], &path[at + 1..]))
 }
 
 fn content_of(file: &File, chunks: &ChunkStore) -> Vec<u8> {

@@ -194,8 +194,10 @@ impl Disk for DiskPort<'_> {
 
     fn mkdir(&mut self, path: &str) -> Result<(), DiskError> {
         self.begin_path(ItemKind::DiskMkdir, 0, path);
-        let there = self.disk.lookup(path).is_some_and(|dir| self.disk.is_dir(dir));
-        self.strike(path, if there { Does::Read } else { Does::Write(0) })?;
+        if !self.disk.faults.is_empty() {
+            let there = self.disk.lookup(path).is_some_and(|dir| self.disk.is_dir(dir));
+            self.strike(path, if there { Does::Read } else { Does::Write(0) })?;
+        }
         let mut at = super::ROOT;
         for name in path.split('/').filter(|name| !name.is_empty()) {
             at = match self.disk.dir(at).entries.get(name).copied() {
@@ -208,6 +210,7 @@ impl Disk for DiskPort<'_> {
                 }
             };
         }
+        self.disk.recent_dir = Some((path.to_owned(), at));
         Ok(())
     }
 
