@@ -20,6 +20,7 @@ mod live;
 mod manual;
 mod matrix;
 mod new;
+mod options;
 mod out;
 mod page;
 mod pages;

@@ -203,8 +203,8 @@ fn reproduce(args: &RunArgs, seed: u64) -> String {
 fn announce(scenario: &Scenario, seed: u64) {
     let variant = scenario.variant.as_ref().map_or(String::new(), |v| format!(", variant {v}"));
     let mut page = format!("seed {seed}{variant}\n");
-    for (name, value) in runner::effective_options(scenario) {
-        let _ = writeln!(page, "  {name} = {value}");
+    for line in crate::options::lines(scenario) {
+        let _ = writeln!(page, "  {line}");
     }
     page.push('\n');
     out::plain(&page);

@@ -129,7 +129,7 @@ impl Live {
         let (proc, told, read) = self.read(&topics, within.0)?;
         let content = take_read(&mut self.player, proc, &told);
         if !read {
-            let topics = topics.join(", ");
+            let topics = reports::condense::list(topics.iter(), ", ");
             return Err(Stop::Liveness(format!("{topics} could not be read to the end within {within}")));
         }
         Ok(content)

@@ -4,7 +4,8 @@ use serde_json::{Map, Value, json};
 
 use crate::coverage::Coverage;
 use crate::{
-    ClientReport, CommandOutput, GroupReport, RemedyReport, RunReport, StepReport, StoryRow, ViolationReport,
+    ClientReport, CommandOutput, GroupReport, PartitionReport, RemedyReport, RunReport, StepReport, StoryRow,
+    ViolationReport,
 };
 
 /// The document, one JSON object.
@@ -27,6 +28,7 @@ pub fn document(report: &RunReport) -> Value {
         "violations": report.violations.iter().map(violation).collect::<Vec<_>>(),
         "clients": report.clients.iter().map(|(name, c)| (name.clone(), client(c))).collect::<Map<_, _>>(),
         "groups": report.groups.iter().map(|(name, g)| (name.clone(), group(g))).collect::<Map<_, _>>(),
+        "partitions": report.partitions.iter().map(|p| (p.partition.clone(), partition(p))).collect::<Map<_, _>>(),
         "coverage": coverage(&report.coverage),
         "options": report.options,
         "reproduce": report.reproduce,
@@ -113,6 +115,18 @@ fn group(group: &GroupReport) -> Value {
         "processed": group.processed,
         "reprocessed": group.reprocessed,
         "missed": group.missed,
+    })
+}
+
+fn partition(partition: &PartitionReport) -> Value {
+    json!({
+        "leader": partition.leader,
+        "leader_epoch": partition.leader_epoch,
+        "replicas": partition.replicas,
+        "isr": partition.isr,
+        "elr": partition.elr,
+        "log_end": partition.log_end,
+        "high_watermark": partition.high_watermark,
     })
 }
 

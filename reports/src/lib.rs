@@ -6,6 +6,7 @@
 
 pub mod chart;
 pub mod ci;
+pub mod condense;
 pub mod coverage;
 pub mod fold;
 pub mod github;

@@ -4,12 +4,13 @@
 //! (no terminal, NO_COLOR). They are the only ones: what names, notes and commands bring is shown as text.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::fmt::Write;
 
 use anstyle::{AnsiColor, Style};
 
 use crate::chart;
-use crate::fold::{self, Line};
+use crate::condense::{self, Line};
 use crate::plain::{self, shown};
 use crate::{ClientReport, PartitionReport, RunReport, Tone, Verdict};
 
@@ -48,10 +49,11 @@ pub fn render(report: &RunReport) -> String {
 pub fn render_in(report: &RunReport, width: usize) -> String {
     let mut page = Page { text: String::new(), width };
     head(&mut page, report);
-    timeline(&mut page, report);
-    partitions(&mut page, &report.partitions);
-    clients(&mut page, report);
-    groups(&mut page, report);
+    let named = condense::named(report);
+    timeline(&mut page, report, &named);
+    partitions(&mut page, &report.partitions, &named);
+    clients(&mut page, report, &named);
+    groups(&mut page, report, &named);
     found::violations(&mut page, &report.violations);
     foot(&mut page, report);
     plain::unheard(&page.text).into_owned()
@@ -68,13 +70,18 @@ fn head(page: &mut Page, report: &RunReport) {
     let _ = writeln!(page);
 }
 
-fn timeline(page: &mut Page, report: &RunReport) {
+fn timeline(page: &mut Page, report: &RunReport, named: &BTreeSet<&str>) {
     let _ = writeln!(page, "{DIM}  seconds  who             what happened{DIM:#}");
-    for line in fold::lines(&report.timeline) {
+    for line in condense::timeline(report, named) {
         let entry = match line {
             Line::Entry(entry) => entry,
-            Line::More(count, entry) => {
-                let alike = if is_of_partition(&entry.text) { "more partitions" } else { "more like this" };
+            Line::More { count, first, until_seconds } => {
+                // Over a period, one partition may have several of the omitted lines.
+                let alike = match until_seconds {
+                    Some(until) => format!("more like this until {until:.3}"),
+                    None if is_of_partition(&first.text) => "more partitions".to_owned(),
+                    None => "more like this".to_owned(),
+                };
                 let _ = writeln!(page, "{:27}{DIM}... {count} {alike}{DIM:#}", "");
                 continue;
             }
@@ -110,7 +117,7 @@ fn is_of_partition(text: &str) -> bool {
     name.is_some_and(|(_, number)| number.parse::<u32>().is_ok())
 }
 
-fn partitions(page: &mut Page, partitions: &[PartitionReport]) {
+fn partitions(page: &mut Page, partitions: &[PartitionReport], named: &BTreeSet<&str>) {
     if partitions.is_empty() {
         return;
     }
@@ -120,7 +127,8 @@ fn partitions(page: &mut Page, partitions: &[PartitionReport]) {
         ["partition", "leader", "epoch", "replicas", "ISR", "ELR", "log end", "high watermark"]
             .map(str::to_owned),
     ];
-    for p in partitions {
+    let selection = condense::partitions(partitions, named);
+    for p in selection.shown {
         rows.push([
             p.partition.clone(),
             p.leader.map_or("none".to_owned(), |l| l.to_string()),
@@ -132,30 +140,32 @@ fn partitions(page: &mut Page, partitions: &[PartitionReport]) {
             number(p.high_watermark),
         ]);
     }
-    table(page, &rows, &[false, true, true, false, false, false, true, true]);
+    table(page, &rows, &[false, true, true, false, false, false, true, true], selection.omitted);
 }
 
-fn clients(page: &mut Page, report: &RunReport) {
+fn clients(page: &mut Page, report: &RunReport, named: &BTreeSet<&str>) {
     let (writers, readers): (Vec<_>, Vec<_>) =
         report.clients.iter().partition(|(_, c)| c.sent > 0 || c.received == 0);
     if !writers.is_empty() {
         let heads = ["client", "sent", "acked", "failed", "indefinite", "lost", "p50 ms", "p99 ms", "max ms"];
         let mut rows = vec![heads.map(str::to_owned)];
-        rows.extend(writers.iter().map(|(name, c)| writer(name, c)));
-        table(page, &rows, &[false, true, true, true, true, true, true, true, true]);
-        rates(page, &writers);
+        let selection = condense::clients(&writers, named);
+        rows.extend(selection.shown.iter().map(|(name, c)| writer(name, c)));
+        table(page, &rows, &[false, true, true, true, true, true, true, true, true], selection.omitted);
+        rates(page, &selection.shown);
     }
     if !readers.is_empty() {
         let mut rows = vec![["client", "received", "last error"].map(str::to_owned)];
-        rows.extend(readers.iter().map(|(name, c)| {
+        let selection = condense::clients(&readers, named);
+        rows.extend(selection.shown.iter().map(|(name, c)| {
             [(*name).clone(), c.received.to_string(), c.last_error.clone().unwrap_or_else(|| "-".to_owned())]
         }));
-        table(page, &rows, &[false, true, false]);
+        table(page, &rows, &[false, true, false], selection.omitted);
     }
 }
 
 /// What clients got done in each second, where that tells something: a line for each.
-fn rates(page: &mut Page, writers: &[(&String, &ClientReport)]) {
+fn rates(page: &mut Page, writers: &[&(&String, &ClientReport)]) {
     let changed = writers.iter().filter(|(_, client)| chart::has_gap(&client.acked_each_second));
     let changed: Vec<_> = changed.collect();
     let Some(name) = changed.iter().map(|(name, _)| name.chars().count()).max() else { return };
@@ -169,15 +179,17 @@ fn rates(page: &mut Page, writers: &[(&String, &ClientReport)]) {
     let _ = writeln!(page);
 }
 
-fn groups(page: &mut Page, report: &RunReport) {
+fn groups(page: &mut Page, report: &RunReport, named: &BTreeSet<&str>) {
     if report.groups.is_empty() {
         return;
     }
     let heads = ["group", "state", "members", "rebalances", "lag", "processed", "again", "missed"];
     let mut rows = vec![heads.map(str::to_owned)];
-    rows.extend(report.groups.iter().map(|(name, g)| {
+    let groups: Vec<_> = report.groups.iter().collect();
+    let selection = condense::groups(&groups, named);
+    rows.extend(selection.shown.iter().map(|(name, g)| {
         [
-            name.clone(),
+            (*name).clone(),
             g.state.clone(),
             g.members.to_string(),
             g.rebalances.to_string(),
@@ -187,7 +199,7 @@ fn groups(page: &mut Page, report: &RunReport) {
             g.missed.map_or("-".to_owned(), |missed| missed.to_string()),
         ]
     }));
-    table(page, &rows, &[false, false, true, true, true, true, true, true]);
+    table(page, &rows, &[false, false, true, true, true, true, true, true], selection.omitted);
 }
 
 fn writer(name: &str, client: &ClientReport) -> [String; 9] {
@@ -258,7 +270,8 @@ fn wrapped(page: &mut Page, first: &str, rest: &str, text: &str, style: Style) {
 }
 
 /// Columns two blanks apart, each as wide as its widest cell; `right` says which stand on the right.
-fn table<const N: usize>(page: &mut Page, rows: &[[String; N]], right: &[bool; N]) {
+/// `omitted` counts the rows that were left out.
+fn table<const N: usize>(page: &mut Page, rows: &[[String; N]], right: &[bool; N], omitted: Option<String>) {
     let mut widths = [0; N];
     let rows: Vec<[String; N]> =
         rows.iter().map(|row| row.each_ref().map(|cell| plain::line(cell).into_owned())).collect();
@@ -278,6 +291,9 @@ fn table<const N: usize>(page: &mut Page, rows: &[[String; N]], right: &[bool; N
         let style = if i == 0 { DIM } else { Style::new() };
         let line: String = line.trim_end().chars().take(page.width).collect();
         let _ = writeln!(page, "{style}{line}{style:#}");
+    }
+    if let Some(omitted) = omitted {
+        wrapped(page, "... ", "    ", &format!("{omitted} (--json lists them)"), DIM);
     }
     let _ = writeln!(page);
 }

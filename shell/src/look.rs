@@ -2,12 +2,16 @@
 
 use std::fmt::Write;
 
+use reports::condense::{self, MAX_PARTITIONS};
 use reports::{TimelineEntry, Tone};
 use sim::runner::evaluate::View;
 use sim::world::ProcState;
 use wire::sorted::SortedSet;
 
 use crate::lab::Lab;
+
+/// The changes of partitions that `why` shows if there are many.
+const SHOWN_CHANGES: usize = 12;
 
 fn ids(ids: &[i32]) -> String {
     ids.iter().map(i32::to_string).collect::<Vec<_>>().join(",")
@@ -32,13 +36,29 @@ pub fn status(lab: &Lab) -> String {
     let width = partitions.iter().map(|((topic, _), _)| topic.len() + 4).max().unwrap_or(0).clamp(12, 48);
     let _ =
         writeln!(text, "{:<width$} {:<7} {:<12} {:<12} MESSAGES", "PARTITION", "LEADER", "REPLICAS", "ISR");
-    for ((topic, partition), state) in partitions {
+    let classes = ["without a leader", "not all in sync", "in sync"];
+    let selection = condense::select(
+        &partitions,
+        MAX_PARTITIONS,
+        "partitions",
+        &classes,
+        |(_, state)| match state.leader {
+            ..0 => 0,
+            _ if state.isr.len() < state.replicas.len() => 1,
+            _ => 2,
+        },
+        |_| false,
+    );
+    for ((topic, partition), state) in selection.shown {
         let leader = if state.leader < 0 { "none".to_owned() } else { state.leader.to_string() };
         let end = look.leader_log(topic, *partition).map_or("?".to_owned(), |(end, _)| end.to_string());
         let name = format!("{topic}-{partition}");
         let short = if state.isr.len() < state.replicas.len() { "  <- not all in sync" } else { "" };
         let (replicas, isr) = (ids(&state.replicas), ids(&state.isr));
         let _ = writeln!(text, "{name:<width$} {leader:<7} {replicas:<12} {isr:<12} {end}{short}");
+    }
+    if let Some(omitted) = selection.omitted {
+        let _ = writeln!(text, "... {omitted} (kafka-topics --describe lists them)");
     }
     for group in lab.groups() {
         if let Ok(known) = look.group(&group) {
@@ -96,7 +116,16 @@ pub fn why(lab: &Lab) -> String {
     let last = all.iter().rposition(|entry| entry.at_seconds <= at + 0.001).unwrap_or(last);
     let mut told = SortedSet::new();
     let mut text = String::new();
+    let changes = all[begin..=last].iter().filter(|entry| is_change(entry)).count();
+    let mut omitted = if changes > MAX_PARTITIONS { changes - SHOWN_CHANGES } else { 0 };
+    if omitted > 0 {
+        let _ = writeln!(text, "the last {SHOWN_CHANGES} of {changes} changes of leaders and ISRs:");
+    }
     for entry in &all[begin..=last] {
+        if omitted > 0 && is_change(entry) {
+            omitted -= 1;
+            continue;
+        }
         let is_step = entry.tone == Tone::Step;
         let matters = cause(entry)
             || is_change(entry)

@@ -8,6 +8,7 @@ mod faults;
 mod figures;
 mod film;
 mod labs;
+mod large_clusters;
 mod liveness_exemptions;
 mod mutants;
 mod nodes;

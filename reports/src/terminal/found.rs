@@ -3,6 +3,7 @@
 use std::fmt::Write;
 
 use super::{BAD, BOLD, DIM, GOOD, Page, Style, lines, wrapped};
+use crate::condense;
 use crate::plain::{self, shown};
 use crate::{RemedyReport, StoryRow, ViolationReport};
 
@@ -11,20 +12,17 @@ pub(super) fn violations(page: &mut Page, violations: &[ViolationReport]) {
         let _ = writeln!(page, "{GOOD}No checker found anything.{GOOD:#}");
         return;
     }
-    for (i, v) in violations.iter().enumerate() {
-        let above = &violations[..i];
-        let promised = match (&v.reason, v.promised) {
-            (_, true) => "guarantee broken".to_owned(),
-            (Some(reason), false) => format!("not promised: {reason}"),
-            (None, false) => "not promised".to_owned(),
-        };
+    let findings = condense::findings(violations);
+    for (i, v) in findings.shown.iter().enumerate() {
+        let above = &findings.shown[..i];
+        let promised = guarantee(v);
         let times = if v.count > 1 { format!(" ({} times)", v.count) } else { String::new() };
         let title = format!("{} on {}{times}, {promised}", v.name, v.subject);
         wrapped(page, "", "  ", &title, if v.promised { BAD.bold() } else { BOLD });
         wrapped(page, "  ", "  ", &new_sentences(v, above), Style::new());
         if let Some(evidence) = &v.evidence {
             let first = above.iter().find(|other| other.evidence == v.evidence);
-            let evidence = first.map_or_else(|| evidence.clone(), as_for);
+            let evidence = first.map_or_else(|| evidence.clone(), |first| as_for(first));
             wrapped(page, "  ", "  ", &format!("Why this is allowed: {evidence}"), Style::new());
         }
         let Some(story) = &v.story else { continue };
@@ -40,6 +38,21 @@ pub(super) fn violations(page: &mut Page, violations: &[ViolationReport]) {
             None => prevented(page, remedy),
         }
     }
+    for alike in &findings.omitted {
+        let (first, times) = (alike[0], alike.iter().map(|v| v.count).sum::<u64>());
+        let title = format!("{} on {} more ({times} times), {}", first.name, alike.len(), guarantee(first));
+        wrapped(page, "", "  ", &title, if first.promised { BAD.bold() } else { BOLD });
+        let subjects = condense::list(alike.iter().map(|v| &v.subject), ", ");
+        wrapped(page, "  ", "  ", &format!("{subjects} (--json describes each)"), Style::new());
+    }
+}
+
+fn guarantee(violation: &ViolationReport) -> String {
+    match (&violation.reason, violation.promised) {
+        (_, true) => "guarantee broken".to_owned(),
+        (Some(reason), false) => format!("not promised: {reason}"),
+        (None, false) => "not promised".to_owned(),
+    }
 }
 
 /// Refers to an earlier finding by name, since several different ones may be above.
@@ -48,8 +61,8 @@ fn as_for(first: &ViolationReport) -> String {
 }
 
 /// The explanation without the sentences that an explanation above has too.
-fn new_sentences(violation: &ViolationReport, above: &[ViolationReport]) -> String {
-    let told: Vec<&str> = above.iter().flat_map(sentences).collect();
+fn new_sentences(violation: &ViolationReport, above: &[&ViolationReport]) -> String {
+    let told: Vec<&str> = above.iter().copied().flat_map(sentences).collect();
     let new: Vec<&str> = sentences(violation).filter(|sentence| !told.contains(sentence)).collect();
     if new.is_empty() { "As above.".to_owned() } else { new.join(" ") }
 }

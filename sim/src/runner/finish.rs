@@ -1,7 +1,7 @@
 //! The end of a run: clients stop, consumers catch up, a reader reads everything, the history is judged.
 
 use broker_core::coordinator::TRANSACTION_TOPIC;
-use reports::Verdict;
+use reports::{Verdict, condense};
 
 use super::build;
 use super::evaluate;
@@ -169,8 +169,16 @@ impl Player {
         self.observer.reader(proc);
         stage.start(proc).await.map_err(|e| Stop::Liveness(e.to_string()))?;
         let within = self.scenario.finally.within.0;
+        // The search starts at the partition that was unread last time, which it usually still is.
+        let mut from = (String::new(), 0);
         let done = |player: &Player, world: &world::World| {
-            world.state(proc) == ProcState::Down || player.unread(world, &topics).is_empty()
+            if world.state(proc) == ProcState::Down {
+                return true;
+            }
+            let all = &player.observer.partitions;
+            let mut keys = all.range(from.clone()..).chain(all.range(..from.clone())).map(|(at, _)| at);
+            let unread = keys.find(|at| player.is_unread(world, &topics, at));
+            unread.inspect(|at| from.clone_from(at)).is_none()
         };
         let read = self.until(stage, within, done)?;
         self.cut_short(stage.world());
@@ -187,7 +195,7 @@ impl Player {
             };
             let text = format!(
                 "{} could not be read to the end within {}",
-                unread.iter().map(how_far).collect::<Vec<_>>().join(", "),
+                condense::list(unread.iter().map(how_far), ", "),
                 self.scenario.finally.within
             );
             return Err(Stop::Liveness(text));
@@ -221,10 +229,9 @@ impl Player {
     fn cut_short(&mut self, world: &world::World) {
         let look = Look { player: self, world };
         let is_short = |(topic, partition): &&(String, i32)| {
-            let high = evaluate::View::leader_log(&look, topic, *partition).map(|(_, high)| high);
-            let open = look.open_transactions(topic, *partition).unwrap_or(false);
-            let read = self.observer.finally_read_to(topic, *partition);
-            open && high.zip(read).is_some_and(|(high, read)| read < high)
+            let Some(read) = self.observer.finally_read_to(topic, *partition) else { return false };
+            look.open_transactions(topic, *partition).unwrap_or(false)
+                && evaluate::View::leader_log(&look, topic, *partition).is_some_and(|(_, high)| read < high)
         };
         let short: Vec<(String, i32)> = self.observer.partitions.keys().filter(is_short).cloned().collect();
         for (topic, partition) in short {
@@ -234,10 +241,13 @@ impl Player {
 
     /// Partitions that have a running leader and were not read to their end. What nobody leads cannot be read.
     fn unread(&self, world: &world::World, topics: &[String]) -> Vec<(String, i32)> {
-        let look = Look { player: self, world };
-        let partitions = self.observer.partitions.keys().filter(|(t, _)| topics.contains(t));
-        let reachable = partitions.filter(|(t, p)| evaluate::View::leader_log(&look, t, *p).is_some());
-        reachable.filter(|(t, p)| !self.observer.finally_complete(t, *p)).cloned().collect()
+        self.observer.partitions.keys().filter(|at| self.is_unread(world, topics, at)).cloned().collect()
+    }
+
+    fn is_unread(&self, world: &world::World, topics: &[String], (topic, partition): &(String, i32)) -> bool {
+        topics.contains(topic)
+            && !self.observer.finally_complete(topic, *partition)
+            && evaluate::View::leader_log(&Look { player: self, world }, topic, *partition).is_some()
     }
 
     fn final_expectations(&mut self, stage: &mut Stage) -> Result<(), Stop> {
@@ -259,7 +269,9 @@ impl Player {
             Err(Stop::Interrupted) => (Verdict::Interrupted, None),
             Ok(()) => match self.not_allowed() {
                 Some(why) => (Verdict::Violation, Some(why)),
-                None if !self.silent.is_empty() => (Verdict::Expectation, Some(self.silent.join("; "))),
+                None if !self.silent.is_empty() => {
+                    (Verdict::Expectation, Some(condense::list(self.silent.iter(), "; ")))
+                }
                 None => (Verdict::Pass, None),
             },
         }

@@ -6,7 +6,7 @@
 use broker_core::event::{ChangeReason, Event, FenceReason, GroupAssignment, PartitionState};
 use client::ClientEvent;
 use client::event::TransactionEnd;
-use reports::Tone;
+use reports::{Tone, condense};
 
 /// A line of the timeline: what happened, and its tone. `None` for what is not told.
 pub fn node_event(event: &Event) -> Option<(String, Tone)> {
@@ -98,8 +98,8 @@ pub fn node_event(event: &Event) -> Option<(String, Tone)> {
         }
         Event::GroupAssigned { group, generation, members } => {
             let of = |m: &GroupAssignment| format!("{} has {}", m.client_id, partitions(&m.partitions));
-            let all: Vec<String> = members.iter().map(of).collect();
-            told(format!("group {group}, generation {generation}: {}", all.join("; ")), Tone::Good)
+            let all = condense::list(members.iter().map(of), "; ");
+            told(format!("group {group}, generation {generation}: {all}"), Tone::Good)
         }
         Event::GroupDeleted { group } => told(format!("deleted group {group}"), Tone::Plain),
         Event::TransactionStateChanged { transactional_id: id, to, .. } => match *to {
@@ -133,12 +133,8 @@ fn member_name(member: &str) -> &str {
     name.filter(|name| !name.is_empty()).unwrap_or(member)
 }
 
-fn partitions<P: ToString>(all: &[P]) -> String {
-    if all.is_empty() {
-        "nothing".to_owned()
-    } else {
-        all.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
-    }
+fn partitions<P: std::fmt::Display>(all: &[P]) -> String {
+    if all.is_empty() { "nothing".to_owned() } else { condense::list(all.iter(), ", ") }
 }
 
 fn fence_reason(reason: FenceReason) -> &'static str {
