@@ -219,6 +219,8 @@ struct Pending<L> {
 struct Slot<S: Shard> {
     epoch: i32,
     shard: S,
+    /// The end of the records that the shard has replayed. Those of a write that timed out may still be uncommitted.
+    written: i64,
     /// In the order of their offsets.
     pending: VecDeque<Pending<S::Later>>,
 }
@@ -335,6 +337,7 @@ impl<S: Shard> Runtime<S> {
                                 replicas.append_state(ctx, image, of, slot.epoch, &bytes, verification);
                             appended.inspect(|end| {
                                 replay(&mut slot.shard, ctx.codecs, &bytes, Some(end - count));
+                                slot.written = *end;
                             })
                         }
                         Err(_) => Err(ErrorCode::UNKNOWN_SERVER_ERROR),
@@ -342,10 +345,12 @@ impl<S: Shard> Runtime<S> {
                     (result, later)
                 }
                 Write::AfterAll { later } => match slot.pending.back() {
-                    None => {
+                    None if is_committed(parts.replicas, of, slot.epoch, slot.written) => {
                         self.complete(parts, partition, later, Ok(()), &mut queue);
                         continue;
                     }
+                    // As `CoordinatorRuntime.waitForPendingWrites`: a response must not show uncommitted state.
+                    None => (Ok(slot.written), later),
                     Some(last) => {
                         let (required_offset, deadline) = (last.required_offset, last.deadline);
                         slot.pending.push_back(Pending { required_offset, deadline, later: Some(later) });
@@ -421,7 +426,7 @@ impl<S: Shard> Runtime<S> {
             offset = next;
         }
         shard.committed(log.high_watermark);
-        self.shards.insert(partition, Slot { epoch, shard, pending: VecDeque::new() });
+        self.shards.insert(partition, Slot { epoch, shard, written: offset, pending: VecDeque::new() });
         parts.ctx.event(|| Event::CoordinatorLoaded {
             partition: TopicPartition { topic: self.topic.clone(), partition },
             epoch,
@@ -477,6 +482,7 @@ impl<S: Shard> Runtime<S> {
     ) {
         if let Some(slot) = self.shards.get_mut(&partition) {
             slot.shard.end_transaction(producer.0, producer.1, commit, offset);
+            slot.written = offset + 1;
             let deadline = now + self.write_timeout;
             slot.pending.push_back(Pending { required_offset: offset + 1, deadline, later: None });
         }
