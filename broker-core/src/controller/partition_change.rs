@@ -97,8 +97,8 @@ impl<'a> PartitionChange<'a> {
             election: Election::Online,
             isr: partition.isr.clone(),
             replicas: partition.replicas.clone(),
-            removing: partition.removing_replicas.clone(),
-            adding: partition.adding_replicas.clone(),
+            removing: Replicas::from_slice(&partition.removing_replicas),
+            adding: Replicas::from_slice(&partition.adding_replicas),
             unclean_shutdown: None,
             leader_recovery_state: partition.leader_recovery_state,
             directory: None,
@@ -154,7 +154,7 @@ impl<'a> PartitionChange<'a> {
     /// was in the ISR or in the ELR and is not in the target ISR, unless its shutdown was unclean.
     fn target_elr(&self) -> Replicas {
         if !self.elr_enabled {
-            return self.partition.elr.clone();
+            return Replicas::from_slice(&self.partition.elr);
         }
         if self.isr.len() >= self.min_isr {
             return Replicas::new();
@@ -243,7 +243,7 @@ impl<'a> PartitionChange<'a> {
         if record.isr.is_some() || !self.elr_enabled {
             elr.clear();
         }
-        if elr != self.partition.elr {
+        if elr[..] != self.partition.elr[..] {
             record.eligible_leader_replicas = Some(elr.to_vec());
         }
     }
@@ -282,10 +282,10 @@ impl<'a> PartitionChange<'a> {
         if self.replicas != partition.replicas {
             record.replicas = Some(self.replicas.to_vec());
         }
-        if self.removing != partition.removing_replicas {
+        if self.removing[..] != partition.removing_replicas[..] {
             record.removing_replicas = Some(self.removing.to_vec());
         }
-        if self.adding != partition.adding_replicas {
+        if self.adding[..] != partition.adding_replicas[..] {
             record.adding_replicas = Some(self.adding.to_vec());
         }
     }

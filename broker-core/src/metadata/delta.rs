@@ -5,7 +5,7 @@ use alloc::sync::Arc;
 use wire::Uuid;
 
 use super::configs::ConfigKey;
-use super::partition::TopicIdPartition;
+use super::partition_set::PartitionSet;
 use super::topics::TopicImage;
 
 /// What changed while records were applied. It says where to look, not what is there: look into the image for that.
@@ -18,7 +18,7 @@ pub struct ImageDelta {
     /// Topics that were deleted, as they were.
     pub topics_deleted: BTreeMap<Uuid, Arc<TopicImage>>,
     /// Partitions that were made or changed. Those of deleted topics are not among them.
-    pub partitions: BTreeSet<TopicIdPartition>,
+    pub partitions: PartitionSet,
     /// Brokers that were registered, changed or unregistered.
     pub brokers: BTreeSet<i32>,
     /// Controllers that were registered or unregistered.

@@ -136,6 +136,37 @@ impl Default for MetadataImage {
     }
 }
 
+/// Consecutive PartitionRecords of one topic in a batch, decoded straight into registrations.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PartitionRun {
+    /// The number of the batch's other records that come before the run.
+    pub position: usize,
+    /// The topic.
+    pub topic_id: Uuid,
+    /// The partitions by their numbers, in the order of their records.
+    pub partitions: Vec<(i32, PartitionRegistration)>,
+}
+
+impl PartitionRun {
+    /// Returns all records of a batch in their order.
+    pub fn merge(records: Vec<MetadataRecord>, runs: &[PartitionRun]) -> Vec<MetadataRecord> {
+        let (mut all, mut others, mut taken) = (Vec::new(), records.into_iter(), 0);
+        for run in runs {
+            all.extend(others.by_ref().take(run.position - taken));
+            all.extend(run.records());
+            taken = run.position;
+        }
+        all.extend(others);
+        all
+    }
+
+    fn records(&self) -> impl Iterator<Item = MetadataRecord> {
+        self.partitions.iter().map(|(partition, registration)| {
+            registration.to_record(TopicIdPartition { topic_id: self.topic_id, partition: *partition }).into()
+        })
+    }
+}
+
 impl MetadataImage {
     /// The image that a snapshot's records state. They all lie below `end_offset`.
     pub fn from_snapshot(records: &[MetadataRecord], end_offset: i64) -> Result<MetadataImage, ImageError> {
@@ -147,6 +178,43 @@ impl MetadataImage {
         Ok(image)
     }
 
+    /// Applies a committed batch whose records are split into `runs` and the other `records`.
+    pub(crate) fn apply_batch(
+        &mut self,
+        base_offset: i64,
+        records: &[MetadataRecord],
+        runs: Vec<PartitionRun>,
+        delta: &mut ImageDelta,
+    ) -> Result<(), (i64, ImageError)> {
+        let (mut offset, mut applied) = (base_offset, 0);
+        for run in runs {
+            self.apply_all(&records[applied..run.position], |index| offset + index as i64, delta)?;
+            offset += (run.position - applied) as i64;
+            applied = run.position;
+            let count = run.partitions.len() as i64;
+            self.apply_run(run, offset, delta)?;
+            offset += count;
+        }
+        self.apply_all(&records[applied..], |index| offset + index as i64, delta)
+    }
+
+    /// Every node applies every partition of the cluster, so a new topic takes the registrations without a copy.
+    fn apply_run(
+        &mut self,
+        run: PartitionRun,
+        offset: i64,
+        delta: &mut ImageDelta,
+    ) -> Result<(), (i64, ImageError)> {
+        let topic_id = run.topic_id;
+        let Some(topic) = self.topics.topic_mut(topic_id) else {
+            // The general path reports the contradiction.
+            return self.apply_all(&run.records().collect::<Vec<_>>(), |index| offset + index as i64, delta);
+        };
+        delta.partitions.insert_all(topic_id, run.partitions.iter().map(|(partition, _)| *partition));
+        topic.partitions.append(run.partitions);
+        Ok(())
+    }
+
     /// Applies records in order, as [`apply`](Self::apply) does. `offset_of` gives the offset for an index into
     /// `records`, and an error comes with the offset of its record.
     pub(crate) fn apply_all(
@@ -155,48 +223,11 @@ impl MetadataImage {
         offset_of: impl Fn(usize) -> i64,
         delta: &mut ImageDelta,
     ) -> Result<(), (i64, ImageError)> {
-        let mut index = 0;
-        while let Some(record) = records.get(index) {
-            let mut applied = self.add_partitions(&records[index..], delta);
-            if applied == 0 {
-                let offset = offset_of(index);
-                self.apply(record, offset, delta).map_err(|error| (offset, error))?;
-                applied = 1;
-            }
-            index += applied;
-            self.offset = offset_of(index - 1);
+        for (index, record) in records.iter().enumerate() {
+            let offset = offset_of(index);
+            self.apply(record, offset, delta).map_err(|error| (offset, error))?;
         }
         Ok(())
-    }
-
-    /// Applies the valid PartitionRecords of one topic with which `records` begins, and returns their number.
-    ///
-    /// Every node applies every partition of the cluster, so the topic's map and the delta grow once for all of them.
-    fn add_partitions(&mut self, records: &[MetadataRecord], delta: &mut ImageDelta) -> usize {
-        let Some(&MetadataRecord::Partition(PartitionRecord { topic_id, .. })) = records.first() else {
-            return 0;
-        };
-        let Some(topic) = self.topics.topic_mut(topic_id) else { return 0 };
-        let run = records.iter().map_while(|record| match record {
-            MetadataRecord::Partition(partition) if partition.topic_id == topic_id => Some(partition),
-            _ => None,
-        });
-        let count = run.clone().count();
-        topic.partitions.reserve(count);
-        let mut ids = Vec::with_capacity(count);
-        for record in run {
-            let Some(registration) = PartitionRegistration::from_record(record) else { break };
-            topic.partitions.insert(record.partition_id, registration);
-            ids.push(TopicIdPartition { topic_id, partition: record.partition_id });
-        }
-        let applied = ids.len();
-        // Merging rebuilds the whole set, which pays only if a good part of it is new.
-        if applied >= delta.partitions.len() / 8 {
-            delta.partitions.append(&mut ids.into_iter().collect());
-        } else {
-            delta.partitions.extend(ids);
-        }
-        applied
     }
 
     /// Applies the record at `offset` and adds to `delta` what it changed. After an error the image is worthless.
@@ -364,9 +395,7 @@ impl MetadataImage {
         let topic = self.topics.remove(id).ok_or(ImageError::UnknownTopic { offset, id })?;
         self.configs.remove_topic(&topic.name);
         delta.configs.insert(ConfigKey { resource_type: ResourceType::Topic, name: topic.name.clone() });
-        for &partition in topic.partitions.keys() {
-            delta.partitions.remove(&TopicIdPartition { topic_id: id, partition });
-        }
+        delta.partitions.remove_topic(id);
         // Nobody ever saw a topic that comes and goes within one delta.
         if !delta.topics_created.remove(&id) {
             delta.topics_deleted.insert(id, topic);

@@ -17,19 +17,23 @@ mod delta;
 mod features;
 mod image;
 mod partition;
+mod partition_set;
 mod records;
 mod security;
+mod sparse_replicas;
 mod topics;
 
 pub use cluster::{BrokerRegistration, ControllerRegistration, FeatureRange, ListenerEndpoint};
 pub use configs::{ConfigKey, ConfigurationsImage, ResourceType};
 pub use delta::ImageDelta;
 pub use features::{FeaturesImage, feature};
-pub use image::{ImageError, MetadataImage, ProducerIdsImage};
+pub use image::{ImageError, MetadataImage, PartitionRun, ProducerIdsImage};
 pub use partition::{
     Directories, LeaderRecoveryState, NO_LEADER, NO_LEADER_CHANGE, PartitionRegistration, Replicas,
     TopicIdPartition, directory,
 };
+pub use partition_set::PartitionSet;
 pub use records::record_version;
 pub use security::{ClientQuotasImage, QuotaEntity, SecurityImage};
+pub use sparse_replicas::SparseReplicas;
 pub use topics::{TopicImage, TopicsImage};

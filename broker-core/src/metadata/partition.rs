@@ -5,6 +5,7 @@ use smallvec::SmallVec;
 use wire::Uuid;
 use wire::records::{PartitionChangeRecord, PartitionRecord};
 
+use super::SparseReplicas;
 use crate::event::PartitionState;
 
 /// The leader of a partition that has none.
@@ -106,13 +107,13 @@ pub struct PartitionRegistration {
     /// The replicas that are in sync.
     pub isr: Replicas,
     /// Replicas that a reassignment takes away.
-    pub removing_replicas: Replicas,
+    pub removing_replicas: SparseReplicas,
     /// Replicas that a reassignment adds.
-    pub adding_replicas: Replicas,
+    pub adding_replicas: SparseReplicas,
     /// Eligible leader replicas: they have everything below the high watermark (KIP-966).
-    pub elr: Replicas,
+    pub elr: SparseReplicas,
     /// The last known eligible leader replicas; in 4.x the last leader alone.
-    pub last_known_elr: Replicas,
+    pub last_known_elr: SparseReplicas,
     /// The leader, or [`NO_LEADER`].
     pub leader: i32,
     /// Whether the leader has recovered from an unclean election.
@@ -133,10 +134,10 @@ impl PartitionRegistration {
             replicas,
             directories,
             isr,
-            removing_replicas: Replicas::new(),
-            adding_replicas: Replicas::new(),
-            elr: Replicas::new(),
-            last_known_elr: Replicas::new(),
+            removing_replicas: SparseReplicas::default(),
+            adding_replicas: SparseReplicas::default(),
+            elr: SparseReplicas::default(),
+            last_known_elr: SparseReplicas::default(),
             leader_recovery_state: LeaderRecoveryState::Recovered,
             leader_epoch: 0,
             partition_epoch: 0,
@@ -150,10 +151,10 @@ impl PartitionRegistration {
             replicas: copied(&record.replicas),
             directories: checked_directories(&record.directories, record.replicas.len())?,
             isr: copied(&record.isr),
-            removing_replicas: copied(&record.removing_replicas),
-            adding_replicas: copied(&record.adding_replicas),
-            elr: optional(&record.eligible_leader_replicas),
-            last_known_elr: optional(&record.last_known_elr),
+            removing_replicas: record.removing_replicas[..].into(),
+            adding_replicas: record.adding_replicas[..].into(),
+            elr: record.eligible_leader_replicas.as_deref().unwrap_or_default().into(),
+            last_known_elr: record.last_known_elr.as_deref().unwrap_or_default().into(),
             leader: record.leader,
             leader_recovery_state: LeaderRecoveryState::from_value(record.leader_recovery_state)?,
             leader_epoch: record.leader_epoch,
@@ -202,10 +203,10 @@ impl PartitionRegistration {
         Some(PartitionRegistration {
             directories,
             isr: changed(&change.isr, &self.isr),
-            removing_replicas: changed(&change.removing_replicas, &self.removing_replicas),
-            adding_replicas: changed(&change.adding_replicas, &self.adding_replicas),
-            elr: changed(&change.eligible_leader_replicas, &self.elr),
-            last_known_elr: changed(&change.last_known_elr, &self.last_known_elr),
+            removing_replicas: change.removing_replicas.as_deref().unwrap_or(&self.removing_replicas).into(),
+            adding_replicas: change.adding_replicas.as_deref().unwrap_or(&self.adding_replicas).into(),
+            elr: change.eligible_leader_replicas.as_deref().unwrap_or(&self.elr).into(),
+            last_known_elr: change.last_known_elr.as_deref().unwrap_or(&self.last_known_elr).into(),
             replicas,
             leader,
             leader_recovery_state,
@@ -279,10 +280,6 @@ fn changed(new: &Option<Vec<i32>>, old: &Replicas) -> Replicas {
     new.as_ref().map_or_else(|| old.clone(), |new| Replicas::from_slice(new))
 }
 
-fn optional(ids: &Option<Vec<i32>>) -> Replicas {
-    ids.as_ref().map(|ids| Replicas::from_slice(ids)).unwrap_or_default()
-}
-
 /// The directories of `replicas` replicas: partitions made before directories had ids say none at all.
 #[inline]
 fn checked_directories(ids: &[Uuid], replicas: usize) -> Option<Directories> {
@@ -325,8 +322,8 @@ mod tests {
         let mut before = registration();
         let id = TopicIdPartition { topic_id: Uuid([9; 16]), partition: 4 };
         assert_eq!(before.to_record(id).eligible_leader_replicas, None);
-        before.elr = ids(&[2]);
-        before.last_known_elr = ids(&[3]);
+        before.elr = [2][..].into();
+        before.last_known_elr = [3][..].into();
         before.leader_recovery_state = LeaderRecoveryState::Recovering;
         assert_eq!(PartitionRegistration::from_record(&before.to_record(id)), Some(before));
     }

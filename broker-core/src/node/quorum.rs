@@ -6,6 +6,7 @@ use wire::records::MetadataRecord;
 use super::Core;
 use crate::coordinator::Parts;
 use crate::ctx::Ctx;
+use crate::metadata::PartitionRun;
 use crate::metadata::{ImageDelta, MetadataImage};
 use crate::net::Peer;
 use crate::raft::{Signal, SnapshotError};
@@ -19,8 +20,8 @@ impl Core {
         }
         for signal in signals {
             match signal {
-                Signal::Committed { base_offset, last_offset, epoch, records, .. } => {
-                    self.committed(ctx, base_offset, last_offset, epoch, &records);
+                Signal::Committed { base_offset, last_offset, epoch, records, partitions, .. } => {
+                    self.committed(ctx, base_offset..=last_offset, epoch, &records, partitions);
                 }
                 Signal::LoadSnapshot { end_offset, epoch, records, .. } => {
                     self.load_snapshot(ctx, end_offset, epoch, &records);
@@ -40,14 +41,14 @@ impl Core {
     fn committed(
         &mut self,
         ctx: &mut Ctx<'_>,
-        base_offset: i64,
-        last_offset: i64,
+        offsets: core::ops::RangeInclusive<i64>,
         epoch: i32,
         records: &[MetadataRecord],
+        partitions: alloc::vec::Vec<PartitionRun>,
     ) {
-        if let Err((offset, e)) =
-            self.image.apply_all(records, |index| base_offset + index as i64, &mut self.delta)
-        {
+        let (base_offset, last_offset) = offsets.into_inner();
+        let is_control = records.is_empty() && partitions.is_empty();
+        if let Err((offset, e)) = self.image.apply_batch(base_offset, records, partitions, &mut self.delta) {
             return self
                 .halt(ctx, alloc::format!("Error replaying metadata log record at offset {offset}: {e}"));
         }
@@ -55,7 +56,7 @@ impl Core {
         self.image.offset = last_offset;
         self.image_epoch = epoch;
         if let Some(role) = &mut self.controller {
-            if records.is_empty() {
+            if is_control {
                 role.controller.quorum_appended(last_offset);
             }
             role.controller.committed(ctx, last_offset);

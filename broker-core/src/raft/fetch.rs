@@ -460,6 +460,7 @@ impl Raft {
             epoch: self.quorum.epoch(),
             append_time: batch.append_time,
             records: batch.records,
+            partitions: alloc::vec::Vec::new(),
         });
         true
     }
@@ -480,9 +481,9 @@ impl Raft {
             }
             next = last_offset + 1;
             timestamp = header.max_timestamp;
-            let records = match batch.content {
-                Content::Data(records) => records,
-                Content::Control(_) => alloc::vec::Vec::new(),
+            let (records, partitions) = match batch.content {
+                Content::Data(records, partitions) => (records, partitions),
+                Content::Control(_) => Default::default(),
             };
             signals.push(Signal::Committed {
                 base_offset,
@@ -490,6 +491,7 @@ impl Raft {
                 epoch: header.partition_leader_epoch,
                 append_time: header.max_timestamp,
                 records,
+                partitions,
             });
             Ok(())
         });

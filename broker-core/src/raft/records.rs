@@ -8,12 +8,15 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use wire::batch::{Batch, BatchError, BatchHeader, Batches, ControlRecord};
 use wire::drive::Endpoint;
-use wire::records::{KRaftVersionRecord, LeaderChangeMessage, MetadataRecord, PartitionRecord, VotersRecord};
+use wire::records::{KRaftVersionRecord, LeaderChangeMessage, MetadataRecord, VotersRecord};
 use wire::records::{leader_change_message, voters_record};
 use wire::{Codecs, DecodeError, Reader, Rope, Uuid, Writer};
 
 use super::voters::{ReplicaKey, VoterNode, VoterSet};
-use crate::metadata::record_version;
+use crate::metadata::{
+    Directories, LeaderRecoveryState, PartitionRegistration, PartitionRun, Replicas, SparseReplicas,
+    TopicIdPartition, record_version,
+};
 
 const FRAME_VERSION: u32 = 1;
 
@@ -65,9 +68,10 @@ pub(super) fn decode_record(offset: i64, value: Option<&[u8]>) -> Result<Metadat
 }
 
 /// The fast path of [`decode_record`] for a PartitionRecord, of which every node reads one for each partition of the
-/// cluster. Returns `None` for other records, and for one with a reassignment, tagged fields or 127 replicas or more.
+/// cluster. Returns `None` for other records, and for one with a reassignment, tagged fields, missing directories
+/// or 127 replicas or more.
 #[inline(always)]
-fn usual_partition_record(value: &[u8]) -> Option<PartitionRecord> {
+fn usual_partition(value: &[u8]) -> Option<(TopicIdPartition, PartitionRegistration)> {
     // The frame version, the kind of record and its version.
     let [1, 3, 1 | 2, rest @ ..] = value else { return None };
     let (partition_id, rest) = rest.split_first_chunk()?;
@@ -80,17 +84,38 @@ fn usual_partition_record(value: &[u8]) -> Option<PartitionRecord> {
     let (leader_epoch, rest) = rest.split_first_chunk()?;
     let (partition_epoch, rest) = rest.split_first_chunk()?;
     let (directories, [0]) = short_array(rest)? else { return None };
-    Some(PartitionRecord {
-        partition_id: i32::from_be_bytes(*partition_id),
-        topic_id: Uuid(*topic_id),
-        replicas: replicas.iter().copied().map(i32::from_be_bytes).collect(),
-        isr: isr.iter().copied().map(i32::from_be_bytes).collect(),
+    if directories.len() != replicas.len() {
+        return None;
+    }
+    let registration = PartitionRegistration {
+        replicas: broker_ids(replicas),
+        directories: match *directories {
+            [a, b, c] => Directories::from_buf([Uuid(a), Uuid(b), Uuid(c)]),
+            _ => directories.iter().copied().map(Uuid).collect(),
+        },
+        isr: broker_ids(isr),
+        removing_replicas: SparseReplicas::default(),
+        adding_replicas: SparseReplicas::default(),
+        elr: SparseReplicas::default(),
+        last_known_elr: SparseReplicas::default(),
         leader: i32::from_be_bytes(*leader),
+        leader_recovery_state: LeaderRecoveryState::Recovered,
         leader_epoch: i32::from_be_bytes(*leader_epoch),
         partition_epoch: i32::from_be_bytes(*partition_epoch),
-        directories: directories.iter().copied().map(Uuid).collect(),
-        ..PartitionRecord::default()
-    })
+    };
+    Some((
+        TopicIdPartition { topic_id: Uuid(*topic_id), partition: i32::from_be_bytes(*partition_id) },
+        registration,
+    ))
+}
+
+#[inline(always)]
+fn broker_ids(ids: &[[u8; 4]]) -> Replicas {
+    let id = i32::from_be_bytes;
+    match *ids {
+        [a, b, c] => Replicas::from_buf_and_len([id(a), id(b), id(c), 0], 3),
+        _ => ids.iter().copied().map(id).collect(),
+    }
 }
 
 /// Splits off a compact array of elements of `N` bytes whose length takes one byte.
@@ -111,7 +136,8 @@ pub(super) struct MetadataBatch {
 /// What a batch holds.
 #[derive(Clone, Debug)]
 pub(super) enum Content {
-    Data(Vec<MetadataRecord>),
+    /// Metadata records, and the partitions that were read by the fast path instead.
+    Data(Vec<MetadataRecord>, Vec<PartitionRun>),
     Control(Vec<ControlRecord>),
 }
 
@@ -152,15 +178,23 @@ fn read_batch(batch: &Batch, codecs: &dyn Codecs) -> Result<MetadataBatch, Recor
         let control = records.iter().map(|record| ControlRecord::of(&record?)).collect::<Result<_, _>>();
         Content::Control(control?)
     } else {
-        let mut data = Vec::with_capacity(batch.header.record_count.clamp(0, MAX_RESERVED_RECORDS) as usize);
-        for record in &records {
+        let (mut data, mut runs) = (Vec::new(), Vec::<PartitionRun>::new());
+        for (index, record) in records.iter().enumerate() {
             let record = record?;
-            match record.value.and_then(usual_partition_record) {
-                Some(partition) => data.push(MetadataRecord::Partition(partition)),
-                None => data.push(decode_record(record.offset, record.value)?),
+            let Some((id, registration)) = record.value.and_then(usual_partition) else {
+                data.push(decode_record(record.offset, record.value)?);
+                continue;
+            };
+            if runs.last().is_none_or(|run| (run.position, run.topic_id) != (data.len(), id.topic_id)) {
+                // A batch with one topic is the large case, and its run takes the rest of the batch.
+                let rest =
+                    (batch.header.record_count.clamp(0, MAX_RESERVED_RECORDS) as usize).saturating_sub(index);
+                let partitions = Vec::with_capacity(if runs.is_empty() { rest } else { 0 });
+                runs.push(PartitionRun { position: data.len(), topic_id: id.topic_id, partitions });
             }
+            runs.last_mut().expect("there is a run").partitions.push((id.partition, registration));
         }
-        Content::Data(data)
+        Content::Data(data, runs)
     };
     Ok(MetadataBatch { header: batch.header, content })
 }
@@ -223,7 +257,13 @@ pub(super) fn voter_set(record: &VotersRecord) -> VoterSet {
 mod tests {
     use alloc::vec;
 
+    use wire::records::PartitionRecord;
+
     use super::*;
+
+    fn usual_partition_record(value: &[u8]) -> Option<PartitionRecord> {
+        usual_partition(value).map(|(id, registration)| registration.to_record(id))
+    }
 
     #[test]
     fn the_fast_path_agrees_with_the_decoder_on_every_changed_byte() {

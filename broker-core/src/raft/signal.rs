@@ -24,6 +24,8 @@ pub enum Signal {
         append_time: i64,
         /// Its records; none in the quorum's own (control) batches.
         records: Vec<MetadataRecord>,
+        /// The batch's PartitionRecords that are not among `records`.
+        partitions: Vec<crate::metadata::PartitionRun>,
     },
     /// The state begins anew from a snapshot.
     LoadSnapshot {

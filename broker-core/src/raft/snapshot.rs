@@ -26,6 +26,7 @@ use super::{CLEAN_INTERVAL_MS, Io, METADATA_VERSION, Raft, SnapshotError};
 use crate::ctx::Ctx;
 use crate::disk::{Disk, DiskError, Ticket};
 use crate::event::Event;
+use crate::metadata::PartitionRun;
 
 /// The name of a snapshot's file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -101,7 +102,7 @@ pub(super) fn load(disk: &mut dyn Disk, codecs: &dyn Codecs, path: &str) -> Resu
     let (mut header, mut footer) = (false, false);
     read_batches(&bytes, codecs, |batch| {
         match batch.content {
-            Content::Data(records) => loaded.records.extend(records),
+            Content::Data(records, runs) => loaded.records.extend(PartitionRun::merge(records, &runs)),
             Content::Control(control) => {
                 for record in control {
                     match record {

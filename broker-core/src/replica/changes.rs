@@ -143,16 +143,14 @@ impl ReplicaManager {
             };
             gone.extend(self.table.iter().filter(|(_, p)| !known(p)).map(|(ix, _)| ix));
         } else {
-            let (mut recent, mut cursor) = (None::<&Arc<TopicImage>>, Cursor::default());
-            for id in &delta.partitions {
-                recent = recent
-                    .filter(|topic| topic.id == id.topic_id)
-                    .or_else(|| image.topics.topic(id.topic_id));
-                let Some(topic) = recent else { continue };
-                let Some(registration) = topic.partitions.get_from(&mut cursor, &id.partition) else {
-                    continue;
-                };
-                changed(topic, id.partition, registration);
+            for (topic_id, partitions) in delta.partitions.by_topic() {
+                let Some(topic) = image.topics.topic(topic_id) else { continue };
+                let mut cursor = Cursor::default();
+                for index in partitions {
+                    if let Some(registration) = topic.partitions.get_from(&mut cursor, index) {
+                        changed(topic, *index, registration);
+                    }
+                }
             }
             for (id, topic) in &delta.topics_deleted {
                 gone.extend(topic.partitions.keys().filter_map(|p| self.table.find(TopicRef::Id(*id), *p)));

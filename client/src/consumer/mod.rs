@@ -10,6 +10,7 @@
 //! [`Consumer::drive`]. An exception that Java's `poll` would throw ends in [`Consumer::poll`]'s error, once.
 
 pub mod assignor;
+mod awaited;
 mod coordinator;
 mod direct;
 mod fetched;
@@ -33,6 +34,7 @@ use wire::error::ErrorCode;
 use wire::sorted::{Cursor, SortedMap, SortedSet};
 use wire::{Codecs, Uuid};
 
+use self::awaited::AwaitedLeaders;
 use crate::Rng;
 use crate::backoff::fork;
 use crate::config::{ConsumerConfig, Isolation};
@@ -113,6 +115,8 @@ pub struct Consumer {
     partitions: SortedMap<Key, PartitionState>,
     /// The partitions that cannot be fetched from yet.
     unsettled: SortedSet<Key>,
+    awaited_for_positions: AwaitedLeaders,
+    awaited_for_ends: AwaitedLeaders,
     /// The partitions that are not fetched for a while after an error.
     resting: SortedSet<Key>,
     sources: SortedMap<i32, Source>,
@@ -157,6 +161,8 @@ impl Consumer {
             rng: own,
             partitions: SortedMap::new(),
             unsettled: SortedSet::new(),
+            awaited_for_positions: AwaitedLeaders::default(),
+            awaited_for_ends: AwaitedLeaders::default(),
             resting: SortedSet::new(),
             sources: SortedMap::new(),
             buffer: VecDeque::new(),
@@ -262,6 +268,7 @@ impl Consumer {
     /// Asks where the assigned partitions end: the high watermark, or the last stable offset.
     pub fn ask_end_offsets(&mut self) {
         self.ends_wanted = self.partitions.keys().copied().collect();
+        self.awaited_for_ends.forget();
     }
 
     /// The end offsets that were found since the last call.
@@ -411,6 +418,8 @@ impl Consumer {
 
     /// A partition's state or position changed: it may have to be settled, or fetched elsewhere or otherwise.
     fn changed(&mut self, key: Key) {
+        self.awaited_for_positions.forget();
+        self.awaited_for_ends.forget();
         let Some(state) = self.partitions.get_mut(&key) else { return };
         if state.state == FetchState::Fetching {
             self.unsettled.remove(&key);

@@ -32,8 +32,15 @@ impl Consumer {
     /// Does what it can for the partitions that cannot be fetched from.
     pub(super) fn settle_positions(&mut self, now: Now, out: &mut Outputs) {
         self.lookup_at = None;
-        let mutants = self.config.common.mutants;
         self.wake_resting(now.mono);
+        if !self.awaited_for_positions.still_waits(&mut self.net, self.unsettled.len(), now.mono, out) {
+            self.ask_for_positions(now, out);
+        }
+        self.send_end_offset_questions(now, out);
+    }
+
+    fn ask_for_positions(&mut self, now: Now, out: &mut Outputs) {
+        let mutants = self.config.common.mutants;
         let mut resets: SortedMap<i32, Vec<(Key, ResetTo)>> = SortedMap::new();
         let mut validations: SortedMap<i32, Vec<(Key, Position)>> = SortedMap::new();
         let mut undefined = Vec::new();
@@ -83,13 +90,15 @@ impl Consumer {
         if !undefined.is_empty() {
             self.no_offset(&undefined);
         }
+        if resets.values().map(Vec::len).sum::<usize>() == self.unsettled.len() {
+            self.awaited_for_positions.wait_for(&self.net, &resets);
+        }
         for (leader, asked) in resets {
             self.send_resets(now, leader, asked, out);
         }
         for (leader, asked) in validations {
             self.send_validations(now.mono, leader, asked, out);
         }
-        self.send_end_offset_questions(now, out);
     }
 
     /// Partitions that rested after an error take part in fetches again.
@@ -271,6 +280,9 @@ impl Consumer {
             self.lookup_at = sooner(self.lookup_at, Some(self.ends_retry_at));
             return;
         }
+        if self.awaited_for_ends.still_waits(&mut self.net, self.ends_wanted.len(), now.mono, out) {
+            return;
+        }
         let mut by_leader: SortedMap<i32, Vec<Key>> = SortedMap::new();
         let mut cursor = Cursor::default();
         for &key in self.ends_wanted.iter().filter(|key| self.partitions.get_from(&mut cursor, key).is_some())
@@ -279,6 +291,9 @@ impl Consumer {
                 Some(leader) => by_leader.entry(leader).or_default().push(key),
                 None => self.net.metadata.request_update(),
             }
+        }
+        if by_leader.values().map(Vec::len).sum::<usize>() == self.ends_wanted.len() {
+            self.awaited_for_ends.wait_for(&self.net, &by_leader);
         }
         for (leader, keys) in by_leader {
             if self.net.ready(now.mono, leader, out).is_ok() {

@@ -41,6 +41,8 @@ pub struct ReaderClient {
     unknown: Vec<Arc<str>>,
     /// The partitions that are not read to their end yet, and their end once it is known.
     left: SortedMap<TopicPartition, Option<i64>>,
+    /// The end of some partition has been known.
+    any_end: bool,
     started: bool,
     exited: bool,
     deadline: Option<Instant>,
@@ -59,6 +61,7 @@ impl ReaderClient {
             spec,
             consumer,
             left: SortedMap::new(),
+            any_end: false,
             started: false,
             exited: false,
             deadline: None,
@@ -84,7 +87,7 @@ impl ReaderClient {
         self.assign_known();
         for (partition, end) in self.consumer.take_end_offsets() {
             if let Some(known) = self.left.get_mut(&partition) {
-                *known = Some(end);
+                (*known, self.any_end) = (Some(end), true);
                 out.event(|| ClientEvent::EndOffset { partition, end });
             }
         }
@@ -152,15 +155,17 @@ impl ReaderClient {
     fn find_ended(&mut self, out: &mut Outputs) {
         let consumer = &self.consumer;
         let mut position_of = consumer.positions();
-        self.left.retain(|partition, end| {
-            let Some(end) = *end else { return true };
-            let Some(position) = position_of(partition) else { return true };
-            if position >= end {
-                let partition = partition.clone();
-                out.event(|| ClientEvent::EndReached { partition, position });
-            }
-            position < end
-        });
+        if self.any_end {
+            self.left.retain(|partition, end| {
+                let Some(end) = *end else { return true };
+                let Some(position) = position_of(partition) else { return true };
+                if position >= end {
+                    let partition = partition.clone();
+                    out.event(|| ClientEvent::EndReached { partition, position });
+                }
+                position < end
+            });
+        }
         drop(position_of);
         // A topic that does not exist has nothing to read.
         let metadata = consumer.metadata();

@@ -8,6 +8,7 @@ mod cluster;
 mod roles;
 mod timeline;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use broker_core::event::{Event, PartitionState};
@@ -105,7 +106,7 @@ pub struct Observer {
     /// What each process wrote.
     pub consoles: SortedMap<ProcId, Console>,
     /// Events of nodes since the last step that changed something: name and partition.
-    pub node_events: SortedMap<String, SortedSet<(&'static str, Option<String>)>>,
+    pub node_events: SortedMap<String, BTreeSet<(&'static str, Option<String>)>>,
     /// The nodes' processes, by id.
     pub(super) nodes: SortedMap<i32, ProcId>,
     /// The checkers, what was promised, and what was found.

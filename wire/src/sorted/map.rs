@@ -55,11 +55,6 @@ impl<K, V> SortedMap<K, V> {
         self.entries.clear();
     }
 
-    /// Reserves memory for `additional` entries. An empty map takes no more than that.
-    pub fn reserve(&mut self, additional: usize) {
-        self.entries.reserve(additional);
-    }
-
     pub fn iter(&self) -> Iter<'_, K, V> {
         Iter(self.entries.iter())
     }
@@ -187,6 +182,16 @@ impl<K: Ord, V> SortedMap<K, V> {
                 self.entries.insert(at, (key, value));
                 None
             }
+        }
+    }
+
+    /// Inserts all entries. An empty map takes the vector itself if its keys ascend.
+    pub fn append(&mut self, mut entries: Vec<(K, V)>) {
+        if self.is_empty() && entries.is_sorted_by(|(first, _), (second, _)| first < second) {
+            entries.shrink_to_fit();
+            self.entries = entries;
+        } else {
+            self.extend(entries);
         }
     }
 

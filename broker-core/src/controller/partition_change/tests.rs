@@ -33,10 +33,10 @@ fn partition(text: &str) -> PartitionRegistration {
                 p.leader = p.isr.first().copied().unwrap_or(NO_LEADER);
             }
             "leader" => p.leader = value.parse().unwrap(),
-            "elr" => p.elr = ids(value),
-            "last" => p.last_known_elr = ids(value),
-            "removing" => p.removing_replicas = ids(value),
-            "adding" => p.adding_replicas = ids(value),
+            "elr" => p.elr = ids(value)[..].into(),
+            "last" => p.last_known_elr = ids(value)[..].into(),
+            "removing" => p.removing_replicas = ids(value)[..].into(),
+            "adding" => p.adding_replicas = ids(value)[..].into(),
             "recovering" => p.leader_recovery_state = LeaderRecoveryState::Recovering,
             _ => panic!("{name}?"),
         }

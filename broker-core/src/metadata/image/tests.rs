@@ -106,7 +106,7 @@ fn the_delta_says_where_to_look() {
         ..PartitionChangeRecord::default()
     };
     image.apply(&change.into(), 20, &mut delta).unwrap();
-    assert_eq!(delta.partitions.iter().collect::<Vec<_>>(), [&id]);
+    assert_eq!(delta.partitions, [id].into_iter().collect());
     assert!(delta.brokers.is_empty() && delta.configs.is_empty() && !delta.everything);
 
     delta.clear();

@@ -293,7 +293,8 @@ impl Cluster {
     pub(super) fn signal(&mut self, id: i32, signal: Signal) {
         let process = self.hosts.get_mut(&id).unwrap().process.as_mut().unwrap();
         match signal {
-            Signal::Committed { base_offset, last_offset, epoch, records, .. } => {
+            Signal::Committed { base_offset, last_offset, epoch, records, partitions, .. } => {
+                let records = crate::metadata::PartitionRun::merge(records, &partitions);
                 assert_eq!(base_offset, process.applied, "{id} has a gap");
                 assert!(epoch >= process.applied_epoch, "epochs of committed batches ascend");
                 process.applied = last_offset + 1;
