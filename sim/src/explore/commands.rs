@@ -84,7 +84,10 @@ fn filled(land: &mut Land, word: &str) -> String {
         "rate" => land.dice().scale(10_000, 1_000_000).to_string(),
         "topic-setting" | "topic-key" | "broker-setting" | "broker-key" => {
             let drawn = |land: &mut Land| settings::dynamic(land.dice(), word.starts_with("topic"));
-            let (name, value) = (0..).find_map(|_| drawn(land)).expect("some can be drawn");
+            let size = land.size;
+            let (name, value) = (0..)
+                .find_map(|_| drawn(land).filter(|(name, _)| size.allows(name)))
+                .expect("some can be drawn");
             if word.ends_with("key") { name } else { format!("{name}={value}") }
         }
         other => unreachable!("no command has {{{other}}}"),

@@ -45,7 +45,8 @@ pub struct Client {
 #[derive(Clone, Debug)]
 pub struct Land {
     dice: Dice,
-    size: Size,
+    /// The number of partitions, topics and groups beyond the few that every scenario has.
+    pub size: Size,
     /// Times are so many times as short as Kafka's.
     pub pace: i64,
     /// The ids of brokers.
@@ -312,6 +313,7 @@ impl Land {
         let mut drawn = if self.pace > 1 { settings::beat(Whose::Node, self.pace) } else { Map::new() };
         let count = self.dice.below(8);
         drawn.append(&mut settings::some(&mut self.dice, Whose::Node, count, self.pace));
+        drawn.retain(|name, _| self.size.allows(name));
         if self.dice.one_in(5) {
             drawn.insert("log.dirs".to_owned(), json!(DIRS));
         }

@@ -46,6 +46,12 @@ pub struct Size {
 }
 
 impl Size {
+    /// Returns whether a broker setting may be drawn. A group commits the offsets of all its partitions in one batch, and
+    /// Kafka refuses a batch above `message.max.bytes` with INVALID_COMMIT_OFFSET_SIZE.
+    pub fn allows(self, setting: &str) -> bool {
+        setting != "message.max.bytes" || self.replicas_per_broker == 0
+    }
+
     /// Draws the size of a cluster of so many brokers.
     pub fn draw(dice: &mut Dice, brokers: i64) -> Size {
         let replicas_per_broker = match dice.below(100) {
