@@ -72,6 +72,7 @@ fn faults_before_the_first_message_exempt_no_loss() {
     let before = json!([
         { "power_off": replicas },
         { "start": replicas },
+        { "wait": "15s" },
         { "expect": { "topic": "orders", "isr_size": 3 }, "within": "60s" },
         { "command": elect },
     ]);

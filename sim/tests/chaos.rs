@@ -72,55 +72,46 @@ fn what_is_found_under_chaos_is_found_with_fixed_steps() {
         assert_eq!(report.verdict, Verdict::Violation, "seed {seed}");
         let covered = report.schedule.iter().filter(|s| s.step["covered"] == true).count();
         assert!(covered > 2, "seed {seed}: {covered}");
-        // Without the word the same losses excuse it.
+        // The losses came before the first message, so they exempt nothing without the word either.
         let mut schedule = report.schedule;
         schedule.iter_mut().for_each(|s| drop(s.step.as_object_mut().unwrap().remove("covered")));
-        let excused = run(&chaos::fixed(&chaotic, &schedule).unwrap(), seed);
-        assert_eq!((&excused.digest, excused.verdict), (&report.digest, Verdict::Pass), "seed {seed}");
+        let uncovered = run(&chaos::fixed(&chaotic, &schedule).unwrap(), seed);
+        assert_eq!(
+            (&uncovered.digest, uncovered.verdict),
+            (&report.digest, Verdict::Violation),
+            "seed {seed}"
+        );
     }
 }
 
 /// Whether enough others hold what is lost is judged when it is lost, whatever the file says.
 #[test]
 fn a_loss_is_covered_only_by_others_who_have_it() {
-    let excused = |steps: Value| {
-        let mut scenario = json!({
-            "title": "Losses, and then a bug",
-            "cluster": { "brokers": 3, "controllers": 1, "mutants": ["high-watermark-is-log-end"] },
-            "topics": [{ "name": "t", "replication_factor": 3, "config": { "min.insync.replicas": 2 } }],
-            "clients": { "shop": { "producer": { "topic": "t", "rate": "50/s", "start": "later" } } },
+    let exempt = |mutants: &[&str], faults: Value| {
+        let mut steps = vec![json!({ "wait": "2s" })];
+        steps.extend(faults.as_array().unwrap().iter().cloned());
+        steps.push(json!({ "wait": "30s" }));
+        let scenario = json!({
+            "title": "Power losses under load",
+            "cluster": { "brokers": 3, "controllers": 1, "mutants": mutants },
+            "topics": [{ "name": "t", "assignment": [[1, 2, 3]], "config": { "min.insync.replicas": 2 } }],
+            "clients": { "shop": { "producer": { "topic": "t", "rate": "50/s", "count": 50 } } },
             "steps": steps,
         });
-        scenario["steps"].as_array_mut().unwrap().extend([
-            json!({ "expect": { "partition": "t-0", "isr_size": 3 }, "within": "60s" }),
-            json!({ "start": "shop" }),
-            json!({ "wait": "5s" }),
-            json!({ "stop": "shop" }),
-        ]);
         let report = run(&scenario, 1);
         assert!(!report.violations.is_empty(), "{:?}", report.why);
         report.violations.iter().all(|v| !v.promised)
     };
-    let off = |who: Value, covered: bool| json!({ "power_off": who, "covered": covered });
-    let back = json!({ "expect": { "partition": "t-0", "isr_size": 3 }, "within": "60s" });
-    let one_by_one = |covered| {
-        let (start_1, start_2) = (json!({ "start": "broker-1" }), json!({ "start": "broker-2" }));
-        let away = json!({ "wait": "10s" });
-        json!([
-            off(json!("broker-1"), covered),
-            away,
-            start_1,
-            back,
-            off(json!("broker-2"), covered),
-            away,
-            start_2,
-            back,
-        ])
-    };
-    assert!(!excused(one_by_one(true)), "enough others had it each time");
-    assert!(excused(one_by_one(false)), "nobody says so");
-    let together = json!([off(json!(["broker-1", "broker-2"]), true), { "start": ["broker-1", "broker-2"] }]);
-    assert!(excused(together), "one has it, and two are needed");
+    let off = |who: Value, covered: bool| json!({ "power_off": who, "unsynced": "lost", "covered": covered });
+    let all = json!(["broker-1", "broker-2", "broker-3"]);
+    assert!(
+        exempt(&[], json!([off(all.clone(), true), { "start": all }])),
+        "no other broker has the records"
+    );
+    for covered in [true, false] {
+        let one = json!([off(json!("broker-3"), covered), { "start": "broker-3" }]);
+        assert!(!exempt(&["high-watermark-is-log-end"], one), "the power loss is not the cause");
+    }
 }
 
 /// Whatever happens, what is kept is not broken for an instant, nothing promised is broken, and all comes to rest.

@@ -7,10 +7,11 @@
 //!   offsets or deletes them, or a consumer whose position was out of its partition's range or in a part of the log
 //!   that was cut off. A commit that its member never heard of is let through: Kafka compares the member and its
 //!   generation, and no offsets (`OffsetMetadataManager.validateOffsetCommit`), so one that was long on its way may come
-//!   behind the next. Each may do so once.
+//!   behind the next. Each may do so once, until another member has the partition.
 //!
 //! What is kept is what the members own now and the last offset of each partition: memory and work do not grow with time.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use broker_core::event::{Event, GroupAssignment, TopicPartition};
@@ -35,6 +36,8 @@ struct Group {
     set_back: SortedSet<TopicPartition>,
     /// What was committed and never answered, and how often: each may come late once.
     unanswered: SortedMap<(TopicPartition, i64), u32>,
+    /// The process that was assigned each partition last, with its generation.
+    last_owners: BTreeMap<TopicPartition, (usize, (u32, i32))>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -47,6 +50,18 @@ struct Member {
     outdated: SortedSet<TopicPartition>,
     /// The partitions that it has owned since before their topic was deleted.
     predating: SortedSet<TopicPartition>,
+}
+
+impl Group {
+    /// Records an assignment. A coordinator rejects the commits of a partition's former owners.
+    fn assign(&mut self, process: usize, generation: (u32, i32), owned: &[TopicPartition]) {
+        for partition in owned {
+            let last = self.last_owners.entry(partition.clone()).or_insert((process, generation));
+            if last.1 <= generation && std::mem::replace(last, (process, generation)).0 != process {
+                self.unanswered.retain(|(other, _), _| other != partition);
+            }
+        }
+    }
 }
 
 /// A group that consumes a topic's records again, though nothing went wrong.
@@ -220,6 +235,7 @@ impl Groups {
         member.outdated = outdated.iter().cloned().collect();
         member.predating.retain(|partition| owned.contains(partition));
         let (generation, joined_at) = (member.generation, member.joined_at);
+        state.assign(process, generation, owned);
         let others =
             state.members.iter().filter(|(other, of)| **other != process && of.generation == generation);
         let both = |(other, theirs): (&usize, &Member)| {
@@ -263,10 +279,23 @@ impl Groups {
     }
 
     /// No answer came to a commit of a member: it may still come to the coordinator.
-    pub fn unanswered(&mut self, group: &Arc<str>, offsets: &[(TopicPartition, i64)]) {
-        let unanswered = &mut self.group(group).unanswered;
+    pub fn unanswered(&mut self, process: usize, group: &Arc<str>, offsets: &[(TopicPartition, i64)]) {
+        let group = self.group(group);
         for commit in offsets {
-            *unanswered.entry(commit.clone()).or_default() += 1;
+            if group.last_owners.get(&commit.0).is_none_or(|(owner, _)| *owner == process) {
+                *group.unanswered.entry(commit.clone()).or_default() += 1;
+            }
+        }
+    }
+
+    /// Records that a member starts at the offset that its coordinator returned. If a higher one was committed, the
+    /// coordinator has lost it, and a commit of the lower offset is no longer evidence of a late request.
+    pub fn resumed(&mut self, process: usize, partition: &TopicPartition, offset: i64) {
+        let Some(group) = self.group_of.get(&process).and_then(|name| self.groups.get_mut(name)) else {
+            return;
+        };
+        if group.committed.get(partition).is_some_and(|(committed, _)| offset < *committed) {
+            group.unanswered.remove(&(partition.clone(), offset));
         }
     }
 
@@ -493,7 +522,7 @@ mod tests {
     #[test]
     fn a_commit_that_nobody_answered_may_come_late_once() {
         let mut groups = Groups::default();
-        groups.unanswered(&billing(), &[(tp(0), 5)]);
+        groups.unanswered(0, &billing(), &[(tp(0), 5)]);
         let mut back = |offset: i64| {
             commit(&mut groups, 9);
             groups.hear(&Event::OffsetsCommitted { group: billing(), offsets: vec![(tp(0), offset)] });
@@ -591,5 +620,26 @@ mod tests {
         commit(&mut groups, 9);
         groups.hear(&Event::GroupDeleted { group: billing() });
         assert_eq!(commit(&mut groups, 0), [""; 0]);
+    }
+
+    #[test]
+    fn an_unanswered_commit_explains_nothing_after_another_owner_or_a_lost_offset() {
+        let is_late = |between: &dyn Fn(&mut Groups)| {
+            let mut groups = Groups::default();
+            groups.joined(0, &billing(), 1);
+            groups.owns(0, &billing(), &[tp(0)], &[]);
+            groups.unanswered(0, &billing(), &[(tp(0), 5)]);
+            commit(&mut groups, 9);
+            between(&mut groups);
+            groups.hear(&Event::OffsetsCommitted { group: billing(), offsets: vec![(tp(0), 5)] });
+            groups.take()[0].cause == Cause::Allowed(Excuse::LateCommit)
+        };
+        assert!(is_late(&|_| ()));
+        assert!(!is_late(&|groups| groups.resumed(0, &tp(0), 5)));
+        assert!(!is_late(&|groups| {
+            groups.joined(1, &billing(), 2);
+            groups.owns(1, &billing(), &[tp(0)], &[]);
+            groups.unanswered(0, &billing(), &[(tp(0), 5)]);
+        }));
     }
 }

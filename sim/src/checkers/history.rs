@@ -7,6 +7,7 @@
 //! Where a log was compacted, a message is not missed if a later one of the same key is known behind it.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
 
 /// A message: the index of its client's name, and its number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -381,6 +382,17 @@ impl History {
         let slots = &self.partitions[at.0].slots;
         let index = usize::try_from(offset - slots.base).ok()?;
         slots.slots.get(index).copied().filter(|message| *message != NOTHING)
+    }
+
+    /// Returns all messages that clients saw at these offsets, including those that another one displaced.
+    pub fn records_in(
+        &self,
+        at: PartitionIndex,
+        offsets: Range<i64>,
+    ) -> impl Iterator<Item = (i64, Message)> + '_ {
+        let latest = offsets.clone().filter_map(move |offset| Some((offset, self.message_at(at, offset)?)));
+        let displaced = self.partitions[at.0].displaced.iter().copied();
+        latest.chain(displaced.filter(move |(offset, _)| offsets.contains(offset)))
     }
 
     /// Returns the offset below which retention has deleted a partition's records.

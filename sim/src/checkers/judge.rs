@@ -10,6 +10,7 @@ mod nodes;
 mod retries;
 mod words;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use wire::sorted::{SortedMap, SortedSet};
@@ -79,7 +80,7 @@ pub struct Judge {
     history: History,
     positions: Positions,
     transactions: Transactions,
-    final_reads: SortedMap<(String, i32), FinalRead>,
+    final_reads: BTreeMap<(String, i32), FinalRead>,
     replicas: Replicas,
     incarnations: Incarnations,
     quorum: Quorum,
@@ -126,7 +127,7 @@ impl Judge {
                 ClientKind::Transactional { to, .. } => Some(to.to_string()),
                 _ => None,
             })),
-            final_reads: SortedMap::new(),
+            final_reads: BTreeMap::new(),
             replicas: Replicas::default(),
             incarnations: Incarnations::default(),
             quorum: Quorum::default(),

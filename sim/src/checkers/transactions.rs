@@ -55,6 +55,8 @@ pub struct Finding {
     pub transaction: (String, u64),
     /// Who read it wanted to see everything.
     pub uncommitted: bool,
+    /// The outcome of that transaction. After a loss, the offset can belong to another one too.
+    pub outcome: Outcome,
 }
 
 /// The outcome of a transaction for one of its records, as its program and as the log have it.
@@ -184,12 +186,13 @@ impl Transactions {
     /// A record turned out to be of an aborted transaction: whoever has read it by now is told of.
     fn aborted(&mut self, index: usize, at: PartitionIndex, offset: i64) {
         let transaction = self.all.get_mut(&index).expect("it has a record");
-        let name = (transaction.whose.clone(), transaction.number);
         let Some(read) = transaction.records.get_mut(&(at, offset)) else { return };
-        for (known, uncommitted) in [(&mut read.committed, false), (&mut read.uncommitted, true)] {
-            if known.read && !std::mem::replace(&mut known.told, true) {
-                let (checker, transaction) = (Checker::AbortedRead, name.clone());
-                self.findings.push(Finding { checker, at, offset, transaction, uncommitted });
+        let is_new = |known: &mut Known| known.read && !std::mem::replace(&mut known.told, true);
+        for (is_new, uncommitted) in
+            [(is_new(&mut read.committed), false), (is_new(&mut read.uncommitted), true)]
+        {
+            if is_new {
+                self.findings.push(self.finding(Checker::AbortedRead, index, at, offset, uncommitted));
             }
         }
     }
@@ -274,8 +277,7 @@ impl Transactions {
         } else {
             return;
         };
-        let transaction = self.name(index);
-        self.findings.push(Finding { checker, at, offset, transaction, uncommitted });
+        self.findings.push(self.finding(checker, index, at, offset, uncommitted));
     }
 
     /// Whether the marker behind a record commits, if there is one; `None` if nobody knows whose marker to look for.
@@ -291,10 +293,13 @@ impl Transactions {
 
     /// Returns the outcome for the record at an offset, if it was acknowledged to a transaction.
     pub fn outcome(&self, at: PartitionIndex, offset: i64) -> Option<Outcome> {
-        let Transaction { whose, began, since, fate, producer, .. } =
-            &self.all[self.of_record.get(&(at, offset))?];
+        self.of_record.get(&(at, offset)).map(|index| self.outcome_of(*index, at, offset))
+    }
+
+    fn outcome_of(&self, index: usize, at: PartitionIndex, offset: i64) -> Outcome {
+        let Transaction { whose, began, since, fate, producer, .. } = &self.all[&index];
         let marker = producer.and_then(|producer| self.next_marker(producer, at, offset));
-        Some(Outcome { id: whose.clone(), began: *began, since: *since, fate: *fate, marker })
+        Outcome { id: whose.clone(), began: *began, since: *since, fate: *fate, marker }
     }
 
     /// Returns the transactional id of a producer id.
@@ -314,8 +319,16 @@ impl Transactions {
         self.of_record.keys().copied().filter(|(at, offset)| self.is_committed(*at, *offset) == Some(false))
     }
 
-    fn name(&self, index: usize) -> (String, u64) {
-        (self.all[&index].whose.clone(), self.all[&index].number)
+    fn finding(
+        &self,
+        checker: Checker,
+        index: usize,
+        at: PartitionIndex,
+        offset: i64,
+        uncommitted: bool,
+    ) -> Finding {
+        let transaction = (self.all[&index].whose.clone(), self.all[&index].number);
+        Finding { checker, at, offset, transaction, uncommitted, outcome: self.outcome_of(index, at, offset) }
     }
 
     /// Judges what the final read has found; `read` says how far it came in a partition, and `history` what compaction may
@@ -327,7 +340,7 @@ impl Transactions {
             let was_read = offset >= upto.start && (upto.complete || offset < upto.end);
             was_read && !compaction.may_have_taken(at, offset)
         };
-        for transaction in self.all.values() {
+        for (index, transaction) in &self.all {
             let mut records = transaction.records.iter();
             let missing = records.find(|((at, offset), r)| !r.finally && judged(*at, *offset));
             let Some((&(at, offset), _)) = missing else { continue };
@@ -336,8 +349,7 @@ impl Transactions {
                 Fate::Open if transaction.records.values().any(|r| r.finally) => Checker::TornTransaction,
                 Fate::Open | Fate::Aborted => continue,
             };
-            let transaction = (transaction.whose.clone(), transaction.number);
-            self.findings.push(Finding { checker, at, offset, transaction, uncommitted: false });
+            self.findings.push(self.finding(checker, *index, at, offset, false));
         }
     }
 
@@ -384,8 +396,19 @@ mod tests {
 
     const WHOLE: FinalRead = FinalRead { start: 0, end: 100, complete: true };
 
-    fn found(checker: Checker, at: PartitionIndex, offset: i64, uncommitted: bool) -> Finding {
-        Finding { checker, at, offset, transaction: ("copier".to_owned(), 0), uncommitted }
+    /// A finding without its outcome.
+    type Summary = (Checker, PartitionIndex, i64, (String, u64), bool);
+
+    fn found(checker: Checker, at: PartitionIndex, offset: i64, uncommitted: bool) -> Summary {
+        (checker, at, offset, ("copier".to_owned(), 0), uncommitted)
+    }
+
+    fn taken(transactions: &mut Transactions) -> Vec<Summary> {
+        transactions
+            .take()
+            .into_iter()
+            .map(|f| (f.checker, f.at, f.offset, f.transaction, f.uncommitted))
+            .collect()
     }
 
     /// Two partitions, and a program that wrote two records to each in its first transaction.
@@ -423,7 +446,7 @@ mod tests {
             start: if at == places[1] { 11 } else { 12 },
             ..WHOLE
         });
-        assert_eq!(transactions.take(), [found(Checker::LostWrite, places[1], 11, false)]);
+        assert_eq!(taken(&mut transactions), [found(Checker::LostWrite, places[1], 11, false)]);
         transactions.log_start(places[1], 12);
         assert!(transactions.all.is_empty() && transactions.of_record.is_empty());
     }
@@ -434,7 +457,7 @@ mod tests {
         transactions.ended(0, Fate::Committed);
         transactions.read(places[0], 10, Reader::Final, None);
         transactions.judge(&History::default(), |_| WHOLE);
-        assert_eq!(transactions.take(), [found(Checker::LostWrite, places[0], 11, false)]);
+        assert_eq!(taken(&mut transactions), [found(Checker::LostWrite, places[0], 11, false)]);
     }
 
     #[test]
@@ -454,7 +477,7 @@ mod tests {
         transactions.read(places[1], 11, Reader::Committed, None);
         assert_eq!(transactions.take(), [], "it may yet be committed");
         transactions.ended(0, Fate::Aborted);
-        assert_eq!(transactions.take(), [found(Checker::AbortedRead, places[1], 11, false)]);
+        assert_eq!(taken(&mut transactions), [found(Checker::AbortedRead, places[1], 11, false)]);
         transactions.read(places[0], 10, Reader::Committed, None);
         assert_eq!(transactions.take().len(), 1);
     }
@@ -507,7 +530,7 @@ mod tests {
             transactions.read(at, 11, Reader::Committed, None);
             transactions.read(at, 11, Reader::Final, None);
             transactions.ended(0, if marker == Some(true) { Fate::Committed } else { Fate::Aborted });
-            transactions.take()
+            taken(&mut transactions)
         };
         assert_eq!(told(Some(true)), []);
         let aborted = found(Checker::AbortedRead, at, 11, false);
@@ -538,7 +561,7 @@ mod tests {
         history.cleaned(places[0], 12);
         transactions.read(places[1], 10, Reader::Final, None);
         transactions.judge(&history, |_| WHOLE);
-        assert_eq!(transactions.take(), [found(Checker::LostWrite, places[1], 11, false)]);
+        assert_eq!(taken(&mut transactions), [found(Checker::LostWrite, places[1], 11, false)]);
     }
 
     #[test]

@@ -25,7 +25,7 @@ pub struct Trials<'a> {
     /// The run that is explained.
     report: &'a RunReport,
     findings: &'a [Finding],
-    /// The groups of its consumers.
+    /// The groups of its consumers and transactional clients.
     groups: BTreeMap<String, String>,
     /// Virtual seconds that are left.
     left: f64,
@@ -43,7 +43,9 @@ impl<'a> Trials<'a> {
     ) -> Trials<'a> {
         let left = if patient { f64::INFINITY } else { PATIENCE * report.virtual_seconds };
         let group = |client: &Client| match &client.kind {
-            ClientKind::Consumer { group: Some(group), .. } => Some((client.name.clone(), group.clone())),
+            ClientKind::Consumer { group: Some(group), .. } | ClientKind::Transactional { group, .. } => {
+                Some((client.name.clone(), group.clone()))
+            }
             _ => None,
         };
         let groups = scenario.clients.iter().filter_map(group).collect();

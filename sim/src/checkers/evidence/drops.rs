@@ -111,9 +111,9 @@ impl Drops {
     }
 
     /// Lists the messages that clients know at the offsets of the newest drop, unless an earlier drop removed them.
-    pub fn attribute(&mut self, message_at: impl Fn(i64) -> Option<Message>) {
+    pub fn attribute<I: Iterator<Item = (i64, Message)>>(&mut self, records_in: impl Fn(Range<i64>) -> I) {
         let Some((newest, earlier)) = self.all.split_last_mut() else { return };
-        let known = newest.offsets.clone().filter_map(|offset| Some((offset, message_at(offset)?)));
+        let known = records_in(newest.offsets.clone());
         let is_new = |record: &(i64, Message)| {
             self.uncertain.contains(record) || !earlier.iter().any(|drop| drop.messages.contains(record))
         };
@@ -203,11 +203,11 @@ mod tests {
     fn an_offset_that_is_dropped_twice_keeps_its_messages_apart() {
         let mut drops = Drops::default();
         drops.add(dropped(1));
-        drops.attribute(|offset| Some(message(offset as u32)));
+        drops.attribute(|offsets| offsets.map(|offset| (offset, message(offset as u32))));
         drops.sent(message(50), 2, SimTime(12));
         drops.acked(5, [message(50)].into_iter());
         drops.add(dropped(2));
-        drops.attribute(|offset| Some(message(if offset == 5 { 50 } else { offset as u32 })));
+        drops.attribute(|_| [(5, message(50)), (6, message(6)), (5, message(5))].into_iter());
         assert_eq!(epochs_that_dropped(&drops, 5, 5), [1]);
         assert_eq!(epochs_that_dropped(&drops, 6, 6), [1]);
         assert_eq!(epochs_that_dropped(&drops, 5, 50), [2]);

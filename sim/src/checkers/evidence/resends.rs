@@ -41,6 +41,9 @@ pub struct Reset {
     pub at: SimTime,
 }
 
+/// The time from which a group consumes records again, and the reason.
+type Reread = (Moment, Exemption);
+
 /// The retries, commands and resets of a run.
 #[derive(Clone, Debug, Default)]
 pub struct Resends {
@@ -53,7 +56,7 @@ pub struct Resends {
     by_command_unplaced: SortedSet<Arc<str>>,
     resets: BTreeMap<(usize, PartitionIndex), VecDeque<Reset>>,
     /// By group and topic: the last event of each kind that made the group consume the topic's records again.
-    rereads: SortedMap<(Arc<str>, Arc<str>), Vec<(Moment, Exemption)>>,
+    rereads: SortedMap<(Arc<str>, Arc<str>), Vec<Reread>>,
 }
 
 impl Resends {

@@ -92,7 +92,9 @@ impl Judge {
             | ClientEvent::PartitionsLost { group, partitions } => {
                 self.groups.gives_up(who.place, group, partitions);
             }
-            ClientEvent::CommitUnanswered { group, offsets } => self.groups.unanswered(group, offsets),
+            ClientEvent::CommitUnanswered { group, offsets } => {
+                self.groups.unanswered(who.place, group, offsets)
+            }
             ClientEvent::PositionReset { partition, from, to, reason } => {
                 let reset = Reset { from: from.unwrap_or(*to), to: *to, reason: *reason, at: now };
                 self.position_reset(who, partition, reset);

@@ -201,7 +201,7 @@ fn checker_evidence(excuse: Excuse) -> &'static str {
             "One of the two members took the partition from an assignment that had been replaced while it committed."
         }
         Excuse::LateCommit => {
-            "A member had committed this lower offset before, and had received no response."
+            "The partition's owner had committed this lower offset before, and had received no response."
         }
         Excuse::OffsetsExpired => {
             "The group's committed offset expired after this record was first consumed."

@@ -81,7 +81,8 @@ impl Judge {
         }
         self.absence.changed(at, topic, number, before, after);
         let unclean = was_unclean(before, after);
-        let none_eligible = before.isr.is_empty() && before.elr.is_empty();
+        // The change that removes the last eligible replica after its unclean shutdown can also elect.
+        let none_eligible = before.isr.is_empty() && before.elr.len() <= 1;
         let election = Election {
             broker: after.leader,
             epoch: after.leader_epoch,

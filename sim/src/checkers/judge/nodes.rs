@@ -161,7 +161,7 @@ impl Judge {
         for at in self.replicas.take_new_drops() {
             let place = self.history.find(&at.topic, at.partition);
             if let Some((place, drops)) = place.zip(self.replicas.drops_mut(&at)) {
-                drops.attribute(|offset| self.history.message_at(place, offset));
+                drops.attribute(|offsets| self.history.records_in(place, offsets));
             }
         }
     }

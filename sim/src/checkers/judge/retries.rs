@@ -88,6 +88,9 @@ impl Judge {
 
     pub(super) fn position_reset(&mut self, who: Who, partition: &TopicPartition, reset: Reset) {
         let at = self.history.partition(&partition.topic, partition.partition);
+        if reset.reason == ResetReason::Committed {
+            self.groups.resumed(who.place, partition, reset.to);
+        }
         if matches!(reset.reason, ResetReason::Start | ResetReason::Committed) {
             return self.positions.set(who.place, at);
         }

@@ -19,7 +19,7 @@ pub(super) fn hanging((topic, partition): &(String, i32), producer: i64, since: 
 impl Judge {
     /// Who reads uncommitted records may read what was aborted: that is told apart.
     pub(super) fn of_transaction(&self, finding: &Finding) -> Breach {
-        let Finding { checker, at, offset, transaction: (whose, number), uncommitted } = finding;
+        let Finding { checker, at, offset, transaction: (whose, number), uncommitted, outcome } = finding;
         let reader = if *uncommitted {
             "with isolation.level=read_uncommitted"
         } else {
@@ -39,10 +39,7 @@ impl Judge {
         };
         let (topic, partition) = self.history.name(*at);
         let text = format!("Transaction {number} of {whose} {what} offset {offset} of {topic}-{partition}.");
-        let detail = self
-            .transactions
-            .outcome(*at, *offset)
-            .map_or(Detail::None, |outcome| Detail::Transaction(Box::new(outcome)));
+        let detail = Detail::Transaction(Box::new(outcome.clone()));
         let breach = checker.saw_at(*offset, text).with(detail).on_partition(&topic, partition);
         if *uncommitted { breach.allowed_by(Excuse::ReadsUncommitted) } else { breach }
     }

@@ -115,7 +115,8 @@ impl Replicas {
         let Some(before) = partition.replicas.insert(node, replica) else { return };
         let flipped = flipped_bit(partition, node);
         let (log_start, cleaned) = (partition.log_start, partition.cleaned);
-        let broken = match before.downfall.filter(|_| !before.came_back && flipped.is_none()) {
+        let is_comparable = !before.came_back && flipped.is_none() && !before.may_end_in_gap(cleaned);
+        let broken = match before.downfall.filter(|_| is_comparable) {
             Some(Downfall::Process) => recovery::opened(&before, log_start, cleaned, found),
             Some(Downfall::Power) => synced::opened(&before, log_start, cleaned, found),
             Some(Downfall::Disk) | None => None,

@@ -35,6 +35,8 @@ pub struct Replica {
     pub leads: Option<i32>,
     /// Its broker said that everything below is durable.
     pub flushed: i64,
+    /// The offset to which the log was last truncated.
+    pub truncated_to: i64,
     /// Set from the end of the broker's process until the log is opened again.
     pub downfall: Option<Downfall>,
     /// The disk fault since the log was last opened.
@@ -58,9 +60,15 @@ impl Replica {
     /// Its log was cut.
     pub fn truncate(&mut self, to: i64) {
         self.epochs.truncate(self.epochs.partition_point(|(_, start)| *start < to));
-        self.log_end = to;
+        (self.log_end, self.truncated_to) = (to, to);
         self.high_watermark = self.high_watermark.min(to);
         self.flushed = self.flushed.min(to);
+    }
+
+    /// Returns whether the log ends where it was truncated, and compaction may have removed the records before that end.
+    /// Recovery then finds the end after the last record that is left.
+    pub fn may_end_in_gap(&self, cleaned: i64) -> bool {
+        self.log_end == self.truncated_to && (1..=cleaned).contains(&self.log_end)
     }
 
     /// The epochs of the records below `offset`.

@@ -96,6 +96,21 @@ mod tests {
     }
 
     #[test]
+    fn a_compacted_log_that_was_truncated_into_a_gap_ends_earlier() {
+        let restarted = |truncated: bool| {
+            let mut replicas = told(&replicated());
+            replicas.hear(1, &broker_core::event::Event::LogCleaningBegan { partition: tp(), up_to: 10 });
+            if truncated {
+                replicas.hear(2, &truncate(10, 6));
+            }
+            replicas.process_gone(2);
+            replicas.hear(2, &opened(0, &[]));
+            names(&mut replicas).contains(&"RecoveryKeepsPromised")
+        };
+        assert!(restarted(false) && !restarted(true));
+    }
+
+    #[test]
     fn is_silent_on_a_log_as_it_was() {
         assert_eq!(killed(opened(10, &[(0, 0)])), [""; 0]);
     }
