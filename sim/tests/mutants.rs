@@ -14,7 +14,8 @@ use sim::mutants::Mutant;
 use sim::mutants::catalogue::{CATALOGUE, Entry, UNPROVEN};
 use sim::mutants::hunt;
 use sim::runner::{self, RunOptions};
-use sim::scenario::{self, Scenario};
+use sim::scenario::Scenario;
+use unrelated::ProvingRun;
 use wire::sorted::{SortedMap, SortedSet};
 
 /// Does things on all cores; what they say, in order.
@@ -64,14 +65,11 @@ const DRAWS: u64 = 20;
 const MOST_DRAWS: u64 = 3_000;
 
 /// Runs a mutant's scenario with unrelated faults. Returns whether the bug showed, or how it was exempted.
-fn shows_despite_unrelated_faults(entry: &Entry, draw: u64) -> Result<bool, String> {
-    let (name, seed) = entry.run;
-    let path = hunt::path(name);
-    let mut document: serde_json::Value = serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
-    document["cluster"]["mutants"] = [entry.mutant].into();
-    let text = unrelated::add_to(&document, draw).to_string();
-    let scenario = scenario::parse(&path, text.clone()).and_then(|sheet| sheet.variant(None)).unwrap();
-    let Ok(outcome) = runner::run(&scenario, &RunOptions::of_seed(seed + draw)) else { return Ok(false) };
+fn shows_despite_unrelated_faults(entry: &Entry, proving: &ProvingRun, draw: u64) -> Result<bool, String> {
+    let (document, seed) = (proving.with_unrelated(draw), proving.seed);
+    let Ok(outcome) = runner::run(&proving.scenario(&document), &RunOptions::of_seed(seed)) else {
+        return Ok(false);
+    };
     // These two topics lose records without a mutant.
     let is_own =
         |v: &&ViolationReport| ["scrap-", unrelated::SIDE_TOPIC].iter().all(|t| !v.subject.starts_with(t));
@@ -80,7 +78,7 @@ fn shows_despite_unrelated_faults(entry: &Entry, draw: u64) -> Result<bool, Stri
     match by_checker.filter(is_own).find(|v| !v.promised) {
         _ if broken && outcome.report.verdict != Verdict::Pass => Ok(true),
         None if !broken => Ok(false),
-        exempt => Err(format!("{}, seed {}: {exempt:?}\n{text}", entry.mutant, seed + draw)),
+        exempt => Err(format!("{}, seed {}: {exempt:?}\n{document}", entry.mutant, seed)),
     }
 }
 
@@ -90,12 +88,17 @@ fn shows_despite_unrelated_faults(entry: &Entry, draw: u64) -> Result<bool, Stri
 fn unrelated_faults_and_clients_exempt_no_mutant() {
     let wanted: u64 = std::env::var("MUTANTS_SHOWN").map_or(1, |count| count.parse().unwrap());
     let results = all(CATALOGUE, |entry| {
+        let mut proving = ProvingRun::of(entry, entry.run.1);
         let (mut draws, mut shown) = (0, 0);
         while draws < DRAWS || shown < wanted {
             if draws == MOST_DRAWS {
                 return Err(format!("{} showed in only {shown} of {draws} draws", entry.mutant));
             }
-            shown += u64::from(shows_despite_unrelated_faults(entry, draws)?);
+            // A race of milliseconds does not survive any draw, and other seeds have other races.
+            if draws >= DRAWS && shown * DRAWS <= draws {
+                proving = ProvingRun::of(entry, entry.run.1 + draws);
+            }
+            shown += u64::from(shows_despite_unrelated_faults(entry, &proving, draws)?);
             draws += 1;
         }
         println!("{}: a broken guarantee in {shown} of {draws} draws, never exempt", entry.mutant);

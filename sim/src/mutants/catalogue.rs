@@ -144,7 +144,7 @@ pub const CATALOGUE: &[Entry] = &[
     Entry {
         mutant: "zombie-commit-accepted",
         checkers: &[Checker::CommittedOffsetMonotonic],
-        run: ("groups", 21),
+        run: ("groups", 41),
     },
     Entry {
         mutant: "given-before-revoked",

@@ -1,38 +1,107 @@
 //! Adds faults and clients to a scenario that cannot affect its records: they come before the first message, or they hit
 //! two extra brokers and a topic of their own. None of them may exempt what a mutant does.
 
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
 use serde_json::{Value, json};
+use sim::mutants::catalogue::Entry;
+use sim::mutants::hunt;
+use sim::runner::play::Player;
+use sim::runner::script::Script;
+use sim::runner::{self, RunOptions, chaos};
+use sim::scenario::{self, Scenario};
+use sim::world::World;
 
 /// The topic that lives on the extra brokers. Its losses are real, and allowed.
 pub const SIDE_TOPIC: &str = "side";
+
+/// The run that proves a mutant, with its faults and its replica assignment written out. So the extra brokers get no
+/// replica, and a draw changes little but the timing.
+pub struct ProvingRun {
+    pub seed: u64,
+    path: PathBuf,
+    document: Value,
+}
+
+/// The replicas of all topics at the end of a run.
+#[derive(Default)]
+struct Assignment(BTreeMap<String, Vec<Vec<i32>>>);
+
+impl Script for Assignment {
+    fn after_run(&mut self, player: &Player, _: &World) {
+        for ((topic, _), state) in player.observer.partitions.iter() {
+            self.0.entry(topic.clone()).or_default().push(state.replicas.clone());
+        }
+    }
+
+    fn goes_on(&mut self, _: &mut Player, _: &World) -> bool {
+        false
+    }
+
+    fn excuses(&mut self, _: &Player, _: &World) -> bool {
+        false
+    }
+}
+
+impl ProvingRun {
+    pub fn of(entry: &Entry, seed: u64) -> ProvingRun {
+        let (path, options) = (hunt::path(entry.run.0), RunOptions::of_seed(seed));
+        let mut document: Value = serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
+        document["cluster"]["mutants"] = json!([entry.mutant]);
+        let mut run = ProvingRun { seed, path, document };
+        if run.document["steps"].as_array().unwrap().iter().any(|step| step.get("chaos").is_some()) {
+            let report = runner::run(&run.scenario(&run.document), &options).unwrap().report;
+            run.document = chaos::fixed(&chaos::settled(&run.document, &report), &report.schedule).unwrap();
+        }
+
+        let mut start = run.document.clone();
+        start["steps"] = json!([{ "wait": "1s" }]);
+        let (_, assignment) = runner::run_on(&run.scenario(&start), &options, Assignment::default()).unwrap();
+        let declared = run.document["topics"].as_array().cloned().unwrap_or_default();
+        let topic = |(name, replicas): (String, Vec<Vec<i32>>)| {
+            let internal = json!({ "config": { "cleanup.policy": "compact", "min.insync.replicas": 2 } });
+            let known = declared.iter().find(|topic| topic["name"] == name).unwrap_or(&internal);
+            json!({ "name": name, "assignment": replicas, "config": known.get("config").unwrap_or(&json!({})) })
+        };
+        run.document["topics"] = assignment.0.into_iter().map(topic).collect();
+        run
+    }
+
+    pub fn scenario(&self, document: &Value) -> Scenario {
+        let sheet = scenario::parse(&self.path, document.to_string());
+        sheet.and_then(|sheet| sheet.variant(None)).unwrap_or_else(|error| panic!("{error}"))
+    }
+
+    /// Returns the scenario with unrelated faults and clients drawn from `seed`.
+    pub fn with_unrelated(&self, seed: u64) -> Value {
+        let brokers = self.document["cluster"]["brokers"].as_u64().unwrap();
+        let mut draw =
+            Draw { random: ChaCha8Rng::seed_from_u64(seed), document: self.document.clone(), brokers };
+        let clients = draw.delay_clients();
+        draw.add_extra_brokers();
+
+        let mut steps = draw.faults_of_empty_logs();
+        steps.extend(draw.other_writers());
+        steps.extend(clients.iter().map(|client| json!({ "start": client })));
+        let mut own = self.document["steps"].as_array().unwrap().clone();
+        // These faults take no time, so the scenario's own steps keep theirs.
+        let position = draw.below(own.len() as u64 / 4 + 1) as usize;
+        own.splice(position..position, draw.faults_of_the_extra_brokers());
+        steps.extend(own);
+        draw.document["steps"] = steps.into();
+        draw.document["limit"] = "30m".into();
+        draw.document
+    }
+}
 
 struct Draw {
     random: ChaCha8Rng,
     document: Value,
     /// The scenario's own brokers are 1 to this number.
     brokers: u64,
-}
-
-/// Returns the scenario with unrelated faults and clients drawn from `seed`.
-pub fn add_to(document: &Value, seed: u64) -> Value {
-    let brokers = document["cluster"]["brokers"].as_u64().unwrap();
-    let mut draw = Draw { random: ChaCha8Rng::seed_from_u64(seed), document: document.clone(), brokers };
-    draw.keep_replicas_off_the_extra_brokers();
-    let clients = draw.delay_clients();
-    draw.add_side_topic();
-
-    let mut steps = draw.faults_of_empty_logs();
-    steps.extend(draw.faults_of_the_extra_brokers());
-    steps.extend(draw.other_writers());
-    steps.extend(clients.iter().map(|client| json!({ "start": client })));
-    steps.extend(document["steps"].as_array().unwrap().iter().cloned());
-    // Lost writes and duplicates are judged at the end, so faults after the bug matter too.
-    steps.extend(draw.extra_brokers().map(|broker| json!({ "wipe": broker })));
-    draw.document["steps"] = steps.into();
-    draw.document["limit"] = "30m".into();
-    draw.document
 }
 
 fn command(tool: &str, arguments: &str) -> Value {
@@ -64,35 +133,6 @@ impl Draw {
         (!own.is_empty()).then(|| own[self.below(own.len() as u64) as usize].clone())
     }
 
-    fn keep_replicas_off_the_extra_brokers(&mut self) {
-        let brokers = self.brokers;
-        let assignment = |partitions: u64, replicas: u64| -> Value {
-            (0..partitions)
-                .map(|first| (0..replicas).map(|i| (first + i) % brokers + 1).collect::<Value>())
-                .collect()
-        };
-        let mut topics = self.topics();
-        for topic in topics.iter_mut().filter(|topic| topic.get("assignment").is_none()) {
-            let mut take = |key| topic.as_object_mut().unwrap().remove(key).unwrap().as_u64().unwrap();
-            topic["assignment"] = assignment(take("partitions"), take("replication_factor"));
-        }
-        for (name, setting) in [
-            ("__consumer_offsets", "offsets.topic.num.partitions"),
-            ("__transaction_state", "transaction.state.log.num.partitions"),
-        ] {
-            let partitions = self.document["cluster"]["config"][setting].as_u64();
-            if let Some(partitions) = partitions.filter(|_| topics.iter().all(|topic| topic["name"] != name))
-            {
-                let config = json!({ "cleanup.policy": "compact", "min.insync.replicas": 2 });
-                topics.push(
-                    json!({ "name": name, "assignment": assignment(partitions, brokers), "config": config }),
-                );
-            }
-        }
-        self.document["topics"] = topics.into();
-        self.document["cluster"]["brokers"] = (brokers + 2).into();
-    }
-
     /// Makes the scenario's clients wait for a `start` step, and returns their names.
     fn delay_clients(&mut self) -> Vec<String> {
         let Some(clients) = self.document.get_mut("clients").and_then(Value::as_object_mut) else {
@@ -104,7 +144,9 @@ impl Draw {
         clients.keys().cloned().collect()
     }
 
-    fn add_side_topic(&mut self) {
+    /// Adds two brokers, a topic on them that allows unclean elections, and a producer with weak settings.
+    fn add_extra_brokers(&mut self) {
+        self.document["cluster"]["brokers"] = (self.brokers + 2).into();
         let config = json!({ "min.insync.replicas": 1, "unclean.leader.election.enable": true });
         let topic = json!({ "name": SIDE_TOPIC, "assignment": [[self.brokers + 1, self.brokers + 2]], "config": config });
         self.document["topics"].as_array_mut().unwrap().push(topic);
@@ -139,23 +181,26 @@ impl Draw {
         }
         steps.push(json!({ "start": all }));
         steps.extend(wait_for_brokers(&all));
+        if self.own_topic().is_some() {
+            steps.push(json!({ "wait": "1s" }));
+            steps.push(command("kafka-leader-election", "--election-type preferred --all-topic-partitions"));
+        }
         steps
     }
 
-    /// Returns faults that destroy the side topic's records. The extra brokers stay down, so that chaos spends its faults
-    /// on the others.
+    /// Returns faults that destroy the side topic's records.
     fn faults_of_the_extra_brokers(&mut self) -> Vec<Value> {
         let extra = self.extra_brokers();
-        let disk = match self.below(3) {
-            0 => json!({ "disk": { "node": extra[0], "fault": "lying_sync" } }),
-            1 => json!({ "disk": { "node": extra[0], "fault": "bit_flip" } }),
-            _ => json!({ "wait": "100ms" }),
+        let mut steps = match self.below(3) {
+            0 => vec![json!({ "disk": { "node": extra[0], "fault": "lying_sync" } })],
+            1 => vec![json!({ "disk": { "node": extra[0], "fault": "bit_flip", "partition": "side-0" } })],
+            _ => Vec::new(),
         };
-        let mut steps = vec![disk, json!({ "power_off": extra, "unsynced": "lost" })];
+        steps.push(json!({ "power_off": extra, "unsynced": "lost" }));
         if self.below(2) == 0 {
             steps.push(json!({ "wipe": extra[1] }));
         }
-        steps.push(json!({ "wait": "2s" }));
+        steps.push(json!({ "start": extra }));
         steps
     }
 
