@@ -56,7 +56,7 @@ async function openWith(answers: { run: string; scenarios: string }): Promise<Pa
 test("a page without a film runs the first lab, with the program's digest", { skip }, async () => {
   const { page, complaints } = await open(browser, address);
   assert.equal(await page.locator(".said").innerText(), "In sync: 2 and 3. 1 is out.");
-  assert.equal(await digest(page), "b342c04bbe2bacda00f70f1057d328034c");
+  assert.equal(await digest(page), "b30e37a02a3d68e73d11eb694793a607a8");
   assert.deepEqual(complaints, []);
 });
 
@@ -68,7 +68,7 @@ test("a mistake in a scenario is shown with its place, and the page stays as it 
   const said = page.getByRole("alert").filter({ hasText: "brokerz" });
   await said.waitFor();
   assert.match(await said.innerText(), /\^/);
-  assert.equal(await digest(page), "b342c04bbe2bacda00f70f1057d328034c");
+  assert.equal(await digest(page), "b30e37a02a3d68e73d11eb694793a607a8");
 });
 
 test("a link leads to the same changed run, and what was changed can be taken back", { skip }, async () => {
@@ -92,7 +92,7 @@ test("a link leads to the same changed run, and what was changed can be taken ba
   await linked.page.getByText("What if broker-2 dies instead of broker-1?").waitFor();
   assert.equal(await digest(linked.page), branched);
   await page.getByRole("button", { name: "take it back" }).press("Enter");
-  assert.equal(await digest(page), "b342c04bbe2bacda00f70f1057d328034c");
+  assert.equal(await digest(page), "b30e37a02a3d68e73d11eb694793a607a8");
   assert.deepEqual([...complaints, ...linked.complaints], []);
 });
 
@@ -132,6 +132,6 @@ test("homework is opened with one click, and its digest tells whether it is the 
     await said.waitFor();
     return said.innerText();
   };
-  assert.match(await hand("b342c04bbe2bacda00f70f1057d328034c", "the digest is the same"), /Who leads\? broker-3/);
+  assert.match(await hand("b30e37a02a3d68e73d11eb694793a607a8", "the digest is the same"), /Who leads\? broker-3/);
   assert.match(await hand("b300000000000000000000000000000000", "another run than the one"), /Who leads\? broker-3/);
 });

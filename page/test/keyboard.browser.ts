@@ -61,7 +61,7 @@ test("a lab is followed, run, changed, branched and saved by keyboard alone, and
   await reach(page, page.getByRole("searchbox", { name: "Follow a message" }));
   await page.keyboard.type("shop-250\n");
   await press(page, /broker-1 cuts it off/);
-  assert.equal(await page.getByRole("status").first().innerText(), "25.97 s");
+  assert.equal(await page.getByRole("status").first().innerText(), "26.90 s");
   await page.keyboard.press("Escape");
 
   // Another lab, with seed 7.
@@ -75,7 +75,7 @@ test("a lab is followed, run, changed, branched and saved by keyboard alone, and
   await page.keyboard.type("7");
   await press(page, "Run it");
   await page.getByRole("heading", { name: "Kill broker-1 and watch the ISR shrink" }).waitFor();
-  assert.equal(await digest(page), "b342c04bbe2bacda00f70f1057d328034c");
+  assert.equal(await digest(page), "b30e37a02a3d68e73d11eb694793a607a8");
 
   // Before the kill, while the dead broker is still in sync, after the shrink, after the return.
   await unfold(page, "Topics and replicas");

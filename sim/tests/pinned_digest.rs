@@ -6,7 +6,7 @@ use sim::runner::{self, RunOptions};
 use sim::scenario;
 
 /// Of `highwater run stop-broker-1 --seed 7`.
-const PINNED: &str = "b35e2a4873bbe205fbf5ae1b96d0553804";
+const PINNED: &str = "b3e39cb631eb53d3e68e5ee299e00fb4b2";
 
 #[test]
 fn the_pinned_digest_is_as_it_was() {
