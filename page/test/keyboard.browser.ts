@@ -61,7 +61,7 @@ test("a lab is followed, run, changed, branched and saved by keyboard alone, and
   await reach(page, page.getByRole("searchbox", { name: "Follow a message" }));
   await page.keyboard.type("shop-250\n");
   await press(page, /broker-1 cuts it off/);
-  assert.equal(await page.getByRole("status").first().innerText(), "26.90 s");
+  assert.equal(await page.getByRole("status").first().innerText(), "25.97 s");
   await page.keyboard.press("Escape");
 
   // Another lab, with seed 7.
