@@ -40,7 +40,7 @@ runs:
     - name: Find the binary's place
       id: binary
       shell: bash
-      run: '"$GITHUB_ACTION_PATH/package/action.sh" prepare'
+      run: '"$GITHUB_ACTION_PATH/tools/package/action.sh" prepare'
 
     - name: Get the binary from the cache
       id: cache
@@ -54,7 +54,7 @@ runs:
       shell: bash
       env:
         WHEEL: ${{ inputs.wheel }}
-      run: '"$GITHUB_ACTION_PATH/package/action.sh" install'
+      run: '"$GITHUB_ACTION_PATH/tools/package/action.sh" install'
 
     # Before the sweep: a sweep that fails does not cost the next one a build.
     - name: Keep the binary in the cache
@@ -76,7 +76,7 @@ runs:
         JUNIT: ${{ inputs.junit }}
         PAGES: ${{ inputs.pages }}
         JOB_INDEX: ${{ strategy.job-index }}
-      run: '"$GITHUB_ACTION_PATH/package/action.sh" sweep'
+      run: '"$GITHUB_ACTION_PATH/tools/package/action.sh" sweep'
 
     - name: Upload the reports
       if: always() && inputs.upload == 'true' && steps.sweep.outputs.junit != ''

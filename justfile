@@ -35,48 +35,48 @@ wire:
 
 # Compare our encoder and decoder with two others
 compat:
-    cargo test --release --manifest-path wire-compat/Cargo.toml
+    cargo test --release --manifest-path tests/wire-compat/Cargo.toml
 
 # Let other people's Kafka clients use a real cluster: ours, or with `--kafka-home DIR` an Apache Kafka
 clients *ARGS:
     cargo build
-    clients/run {{ARGS}}
+    tests/interop/run {{ARGS}}
 
 # Kill random nodes of a real cluster for ten minutes, while clients work, and check what these saw
 crash *ARGS:
     cargo build
-    clients/crash {{ARGS}}
+    tests/interop/crash {{ARGS}}
 
 # Compare the speed, processor time and memory of real nodes with those of the Apache Kafka in `--kafka-home DIR`
 bench-kafka *ARGS:
     cargo build --release
-    clients/bench {{ARGS}}
+    tests/interop/bench {{ARGS}}
 
 # Type the same commands on an Apache Kafka (`--kafka-home DIR`) and on Highwater, and compare what they print
 side-by-side *ARGS:
     cargo build
-    clients/side-by-side {{ARGS}}
+    tests/interop/side-by-side {{ARGS}}
 
 # Let Highwater and the Apache Kafka of `--kafka-home DIR` share disks, brokers and controllers
 mixed *ARGS:
     cargo build
-    clients/mixed {{ARGS}}
+    tests/interop/mixed {{ARGS}}
 
 # Reproduce the bugs of docs/kafka-bugs.md on Apache Kafka: all, or those named, such as A51
 kafka-bugs *ARGS:
-    clients/kafka-bugs {{ARGS}}
+    tests/interop/kafka-bugs {{ARGS}}
 
-# Give a target of fuzz/ new inputs for ten minutes, from those in SEEDS on (needs nightly and `cargo install cargo-fuzz`)
+# Give a target of tests/fuzz/ new inputs for ten minutes, from those in SEEDS on (needs nightly and `cargo install cargo-fuzz`)
 fuzz TARGET *SEEDS:
-    mkdir -p fuzz/corpus/{{TARGET}}
-    cargo +nightly fuzz run --dev --sanitizer none {{TARGET}} fuzz/corpus/{{TARGET}} {{SEEDS}} -- -max_total_time=600
+    mkdir -p tests/fuzz/corpus/{{TARGET}}
+    cargo +nightly fuzz run --fuzz-dir tests/fuzz --dev --sanitizer none {{TARGET}} tests/fuzz/corpus/{{TARGET}} {{SEEDS}} -- -max_total_time=600
 
 # Make a wheel, a tarball and a Debian package in target/package, and try each
 package:
-    package/static --guided
+    tools/package/static --guided
     rm -rf target/package
-    package/build target/guided/highwater target/package
-    package/check target/package
+    tools/package/build target/guided/highwater target/package
+    tools/package/check target/package
 
 # Run everything that CI runs
 ci:

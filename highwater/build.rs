@@ -9,17 +9,17 @@ use std::{env, fs, io};
 /// The crates whose manifests and `src` directories are hashed.
 const CRATES: [&str; 12] = [
     "broker-core",
-    "client",
-    "codecs",
+    "crates/client",
+    "crates/codecs",
     "highwater",
-    "import",
-    "live",
-    "matrix",
+    "crates/import",
+    "crates/live",
+    "crates/matrix",
     "reports",
-    "server",
-    "shell",
+    "crates/server",
+    "crates/shell",
     "sim",
-    "wire",
+    "crates/wire",
 ];
 /// Files with other extensions, such as the backups of editors, are no sources.
 const EXTENSIONS: [&str; 4] = ["rs", "txt", "toml", "lock"];

@@ -1,7 +1,7 @@
 //! Mutants of a node: bugs that Kafka had, and slips that anybody could make, each behind a switch at the very place
 //! where it was.
 //!
-//! They prove that checkers fire: each is found by blind exploration (`mutants.md` says by which checker). A node has
+//! They prove that checkers fire: each is found by blind exploration (`docs/mutants.md` says by which checker). A node has
 //! the set in [`NodeConfig::mutants`](crate::config::NodeConfig::mutants) and whoever needs it in its own settings; a
 //! build without the feature `mutants` has none of this code.
 

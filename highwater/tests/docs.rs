@@ -66,7 +66,14 @@ fn sources() -> String {
         }
     }
     let mut all = String::new();
-    for part in ["wire/src", "codecs/src", "broker-core/src", "client/src", "reports/src", "sim/src"] {
+    for part in [
+        "crates/wire/src",
+        "crates/codecs/src",
+        "broker-core/src",
+        "crates/client/src",
+        "reports/src",
+        "sim/src",
+    ] {
         collect(&root().join(part), &mut all);
     }
     all
@@ -124,7 +131,7 @@ fn names_that_the_documents_use_exist() {
 #[test]
 fn the_code_map_is_complete() {
     let map = read("ARCHITECTURE.md");
-    for part in ["wire/src", "broker-core/src", "client/src", "sim/src"] {
+    for part in ["crates/wire/src", "broker-core/src", "crates/client/src", "sim/src"] {
         for entry in std::fs::read_dir(root().join(part)).expect("a directory") {
             let path = entry.expect("an entry").path();
             let name = format!("{part}/{}", path.file_name().expect("a name").to_string_lossy());

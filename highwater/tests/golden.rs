@@ -1,9 +1,6 @@
 //! Nodes that open the very directories that Apache Kafka 4.3.1 left behind, serve what these hold and go on from
 //! there; and the binary's `kafka-dump-log`, which says of them what Kafka's own tool said.
 
-#[path = "../../testdata/golden.rs"]
-mod kafkas;
-
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
@@ -58,7 +55,7 @@ fn node(name: &str, id: i32, role: &str) -> ProcSpec {
 /// Six nodes, none of them formatted here: their disks hold Kafka's files and nothing else.
 fn kafkas_world(seed: u64) -> World {
     let mut world = World::new(WorldSpec { seed, ..WorldSpec::default() });
-    let files = kafkas::files();
+    let files = test_data::files();
     for (name, id, role) in nodes() {
         world.add_proc(node(&name, id, role));
         let host = world.host(&name).expect("it was added");
@@ -137,7 +134,7 @@ async fn tool(stage: &mut Stage, line: &str, stdin: &str) -> String {
 fn records(broker: i32, partition: &str, from: i64) -> Vec<String> {
     let (_, number) = partition.rsplit_once('-').expect("topic-partition");
     let options = DumpOptions::parse(["--files", SEGMENT, "--print-data-log"]).expect("right options");
-    let content = Bytes::from(kafkas::file(&format!("failover/broker-{broker}/{partition}/{SEGMENT}")));
+    let content = Bytes::from(test_data::file(&format!("failover/broker-{broker}/{partition}/{SEGMENT}")));
     let dumped = dump(&options, &StdCodecs, &mut |_| Some(content.clone()));
     assert_eq!((dumped.exit, dumped.stderr.as_str()), (0, ""), "{partition}");
     let mut lines = Vec::new();
@@ -174,7 +171,7 @@ fn now_and_then(world: &World, node: &str, path: &str) -> (Vec<u8>, Vec<u8>) {
     let host = world.host(node).expect("it was added");
     let now = world.file(host, format!("{LOG_DIR}/{path}").trim_start_matches('/'));
     let now = now.unwrap_or_else(|| panic!("{node} has lost {path}"));
-    (now, kafkas::file(&format!("failover/{node}/{path}")))
+    (now, test_data::file(&format!("failover/{node}/{path}")))
 }
 
 #[test]
@@ -290,7 +287,7 @@ async fn goes_on(stage: &mut Stage) {
 
 /// Unpacks what lies under `root` of the archive, below a directory of the test's own.
 fn unpack(root: &str, below: &Path) -> PathBuf {
-    for (path, content) in kafkas::files() {
+    for (path, content) in test_data::files() {
         if path.starts_with(root) {
             let at = below.join(&path);
             std::fs::create_dir_all(at.parent().expect("it has a directory")).expect("it can be made");
@@ -331,7 +328,7 @@ fn the_binary_dumps_kafkas_logs_as_kafkas_tool_did() {
             .output()
             .expect("the binary starts");
         let ours = String::from_utf8(output.stdout).expect("text");
-        let kafkas = String::from_utf8(kafkas::file(&format!("dumps/{dump}.txt"))).expect("text");
+        let kafkas = String::from_utf8(test_data::file(&format!("dumps/{dump}.txt"))).expect("text");
         assert_eq!((output.status.code(), &*output.stderr), (Some(0), &b""[..]), "{dump}");
         for (i, (our, kafka)) in ours.lines().zip(kafkas.lines()).enumerate() {
             assert_eq!(our, kafka, "{dump}, line {}", i + 1);

@@ -1,4 +1,4 @@
-//! Looks for each mutant by blind exploration, and writes what was found into `mutants.md`.
+//! Looks for each mutant by blind exploration, and writes what was found into `docs/mutants.md`.
 //!
 //! `cargo run --release -p highwater-sim --example mutants -- [--budget SECONDS] [--jobs N] [--write] [--silence SEEDS]
 //! [NAME …]`
@@ -49,7 +49,8 @@ fn main() -> ExitCode {
     }
     if write {
         let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the workspace");
-        std::fs::write(root.join("mutants.md"), hunt::document(&found)).expect("mutants.md can be written");
+        std::fs::write(root.join("docs/mutants.md"), hunt::document(&found))
+            .expect("docs/mutants.md can be written");
     }
     println!("{} mutants, {missed} not caught", found.len());
     ExitCode::from(u8::from(missed > 0))

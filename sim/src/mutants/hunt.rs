@@ -195,7 +195,7 @@ pub fn unproven(mutant: Mutant) -> Option<&'static str> {
     UNPROVEN.iter().find(|(name, _)| *name == mutant.name()).map(|(_, why)| *why)
 }
 
-/// `mutants.md`.
+/// `docs/mutants.md`.
 pub fn document(results: &[Result]) -> String {
     let mut text = String::from(HEAD);
     for result in results {

@@ -67,7 +67,11 @@ const CLUSTER: Shape = Shape::Object(&Object {
         opt("config", CONFIG, "Kafka settings for every node."),
         opt("network", NETWORK, "The state of all links at the start."),
         opt("host", HOST, "How long work takes on a node and its disk."),
-        opt("mutants", NAMES, "Known bugs to switch on in all nodes and clients. mutants.md lists them."),
+        opt(
+            "mutants",
+            NAMES,
+            "Known bugs to switch on in all nodes and clients. docs/mutants.md lists them.",
+        ),
     ],
 });
 

@@ -2,9 +2,6 @@
 //! controlled shutdown in it is decided again here, on the state that Kafka had, and must come to the same records.
 
 #[allow(clippy::duplicate_mod, reason = "other tests of this crate read the archive too")]
-#[path = "../../../../testdata/golden.rs"]
-mod archive;
-
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -27,7 +24,7 @@ const LOG: &str = "failover/controller-101/__cluster_metadata-0/0000000000000000
 
 /// The batches of metadata records, each with the offset of its first, and the version in which each record stands.
 fn batches() -> Vec<(i64, Vec<(i16, MetadataRecord)>)> {
-    let log = Rope::from(bytes::Bytes::from(archive::file(LOG)));
+    let log = Rope::from(bytes::Bytes::from(test_data::file(LOG)));
     let mut all = Vec::new();
     for batch in Batches::new(&log) {
         let batch = batch.unwrap();

@@ -15,14 +15,11 @@ use crate::coordinator::runtime::{BatchInfo, replay};
 use crate::event::TopicPartition;
 
 #[allow(clippy::duplicate_mod, reason = "other tests of this crate read the archive too")]
-#[path = "../../../../testdata/golden.rs"]
-mod golden;
-
 /// The groups of a session with a Java consumer of each protocol, a perf test, librdkafka and the admin tools: those that
 /// were deleted are gone, those that are empty have their generation and their offsets.
 #[test]
 fn the_groups_of_kafka_are_there() {
-    let log = golden::file("coordinators/broker-2/__consumer_offsets-0/00000000000000000000.log");
+    let log = test_data::file("coordinators/broker-2/__consumer_offsets-0/00000000000000000000.log");
     let mut shard = GroupShard::empty();
     assert_eq!(replay(&mut shard, &StdCodecs, &Rope::from(Bytes::from(log)), None), Some(31));
     shard.offsets.committed(31);

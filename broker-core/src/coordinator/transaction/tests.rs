@@ -14,9 +14,6 @@ use super::decide::{End, EndRequest, Entry, Init};
 use super::state::{Claim, Partition, Transaction};
 
 #[expect(clippy::duplicate_mod, reason = "tests of two modules read the same directories")]
-#[path = "../../../../testdata/golden.rs"]
-mod golden;
-
 const ID: i64 = 2000;
 
 fn claim(epoch: i16) -> Claim {
@@ -254,7 +251,7 @@ fn time_is_up_only_for_what_is_open_and_ids_expire_only_when_idle() {
 
 /// The records of `__transaction_state-0` that Kafka wrote: key and value.
 fn kafkas_records() -> Vec<(Vec<u8>, Vec<u8>)> {
-    let log = golden::file("coordinators/broker-2/__transaction_state-0/00000000000000000000.log");
+    let log = test_data::file("coordinators/broker-2/__transaction_state-0/00000000000000000000.log");
     let log = Rope::from(bytes::Bytes::from(log));
     let mut records = Vec::new();
     for batch in Batches::new(&log) {

@@ -1,9 +1,6 @@
 //! Opening after clean and unclean stops, Kafka's own directories, and power losses at any point.
 
 #[allow(clippy::duplicate_mod, reason = "other tests of this crate read the archive too")]
-#[path = "../../../../testdata/golden.rs"]
-mod golden;
-
 use super::*;
 
 use alloc::string::ToString;
@@ -294,7 +291,7 @@ fn old_formats_are_refused_and_nothing_is_cut() {
 fn kafkas(dir: &str) -> (MemDisk, SortedMap<String, Vec<u8>>) {
     let mut disk = MemDisk::new();
     let mut files = SortedMap::new();
-    for (path, content) in golden::files() {
+    for (path, content) in test_data::files() {
         if let Some(name) = path.strip_prefix(dir) {
             disk.put(&alloc::format!("data{name}"), content.clone());
             files.insert(name[1..].to_string(), content);

@@ -460,7 +460,7 @@ fn a_restarted_coordinator_knows_all_that_it_told() {
 
 /// The recorded pairs of an API, in their order: request and response.
 fn recorded(api: &str) -> Vec<(Vec<u8>, Vec<u8>)> {
-    let lines = include_str!("../../../../wire/tests/data/frames.jsonl").lines();
+    let lines = include_str!("../../../../crates/wire/tests/data/frames.jsonl").lines();
     let field = |line: &str, name: &str| {
         let begin = format!("\"{name}\": \"");
         let from = line.find(&begin).unwrap_or_else(|| panic!("{line} has {name}")) + begin.len();

@@ -1,0 +1,480 @@
+//! A scripted cluster for tests: frames in, frames out, virtual time. One topic, `t`; brokers `broker-1:9092` ….
+//!
+//! It keeps real logs of the batches that it accepts and answers as Kafka does, unless the test says otherwise: a
+//! broker may be down or silent, and a rule may refuse, lose or close on chosen requests.
+
+// Tests and benchmarks include this file by its path, so the places of its modules are given too.
+mod answers;
+mod partition;
+
+use alloc::boxed::Box;
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::sync::Arc;
+use alloc::vec;
+use alloc::vec::Vec;
+
+use codecs::StdCodecs;
+use rand_core::SeedableRng as _;
+use wire::batch::{BatchBuilder, BatchOptions};
+use wire::drive::{ConnError, ConnId, Endpoint, Instant, Nanos, Now};
+use wire::error::ErrorCode;
+use wire::frame::{RequestHeader, encode_response};
+use wire::messages::InitProducerIdRequest;
+use wire::messages::fetch_request::FetchRequest;
+use wire::messages::list_offsets_request::ListOffsetsRequest;
+use wire::messages::metadata_request::MetadataRequest;
+use wire::messages::offset_for_leader_epoch_request::OffsetForLeaderEpochRequest;
+use wire::messages::produce_request::ProduceRequest;
+use wire::sorted::SortedMap;
+use wire::{ApiKey, Codecs, Message, Reader, Rope, Uuid};
+
+use crate::Rng;
+use crate::backoff::below;
+use crate::event::{ClientEvent, Fate, Made};
+use crate::io::{Input, Output, Outputs, Process};
+pub use partition::Partition;
+
+pub const TOPIC: &str = "t";
+pub const TOPIC_ID: Uuid = Uuid([7; 16]);
+const LATENCY: Nanos = Nanos::from_millis(1);
+const WALL_AT_START: i64 = 1_767_225_600_000;
+
+/// A partition in a fetch: its number, its topic and an offset.
+type Wanted = (i32, Uuid, i64);
+
+/// What becomes of a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Fall {
+    /// It is done and answered.
+    Answer,
+    /// It is not done; the answer is this error.
+    Refuse(ErrorCode),
+    /// It is done, and the answer is this error.
+    DoAndSay(ErrorCode),
+    /// It is done, and the connection breaks.
+    DoAndBreak,
+    /// The connection breaks before it is done.
+    Break,
+}
+
+/// A request as rules see it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Seen {
+    pub at: Instant,
+    pub node: i32,
+    pub key: ApiKey,
+    pub version: i16,
+}
+
+pub trait Machine {
+    fn handle(&mut self, now: Now, input: Input, codecs: &dyn Codecs, out: &mut Outputs);
+    fn deadline(&self) -> Option<Instant>;
+}
+
+impl Machine for Process {
+    fn handle(&mut self, now: Now, input: Input, codecs: &dyn Codecs, out: &mut Outputs) {
+        Process::handle(self, now, input, codecs, out);
+    }
+    fn deadline(&self) -> Option<Instant> {
+        Process::deadline(self)
+    }
+}
+
+enum Due {
+    ToBroker { conn: ConnId, frame: Rope },
+    ToClient { input: Input },
+    Fetch { conn: ConnId, node: i32, version: i16, correlation: i32, wanted: Vec<Wanted>, session: i32 },
+}
+
+/// Answers requests of an API in the cluster's stead: version, correlation id and body in, a whole frame out, or
+/// silence.
+pub type Handler = Box<dyn FnMut(i16, i32, &mut Reader<'_>) -> Option<Rope>>;
+
+/// Decides about a request.
+pub type Rule = Box<dyn FnMut(&Seen) -> Fall>;
+
+/// The cluster, the time, and what the client did.
+pub struct Fake {
+    pub now: Instant,
+    pub partitions: Vec<Partition>,
+    pub topic_exists: bool,
+    /// Another one after the topic was made again.
+    pub topic_id: Uuid,
+    pub down: Vec<i32>,
+    /// They accept nothing and answer nothing.
+    pub silent: Vec<i32>,
+    pub brokers: i32,
+    pub sessions: bool,
+    /// The replica that leaders tell consumers to read from.
+    pub closest: Option<i32>,
+    pub versions: SortedMap<ApiKey, (i16, i16)>,
+    /// The finalized features that brokers tell of.
+    pub finalized: Vec<(&'static str, i16)>,
+    pub rule: Rule,
+    pub handlers: SortedMap<ApiKey, Handler>,
+    /// Damages every third answer.
+    pub mangle: Option<Rng>,
+    pub next_producer_id: i64,
+    pub first_producer_epoch: i16,
+    pub seen: Vec<Seen>,
+    pub events: Vec<(Instant, ClientEvent)>,
+    pub exit: Option<i32>,
+    pub stdout: String,
+    pub stderr: String,
+    /// A digest of all that the client put out.
+    pub trace: Vec<u8>,
+    conns: SortedMap<ConnId, i32>,
+    due: alloc::collections::BTreeMap<(Instant, u64), Due>,
+    next: u64,
+    fetch_sessions: SortedMap<i32, SortedMap<i32, (Uuid, i64)>>,
+    /// What came on connections whose Fetch waits: a broker answers in order.
+    held: SortedMap<ConnId, Vec<Rope>>,
+    out: Outputs,
+}
+
+pub fn rng(seed: u64) -> Rng {
+    Rng::seed_from_u64(seed)
+}
+
+pub fn bootstrap() -> Vec<Endpoint> {
+    vec![Endpoint::new("broker-1", 9092)]
+}
+
+pub fn ms(ms: u64) -> Instant {
+    Instant(0).plus_millis(ms)
+}
+
+impl Fake {
+    /// Brokers 1, 2, …, and partition `p` led by broker `p % brokers + 1`.
+    pub fn new(brokers: i32, partitions: i32) -> Fake {
+        let partition = |p: i32| Partition {
+            leader: p % brokers + 1,
+            epoch: 0,
+            log: Vec::new(),
+            start: 0,
+            epochs: Vec::new(),
+            largest: usize::MAX,
+        };
+        Fake {
+            now: Instant(0),
+            partitions: (0..partitions).map(partition).collect(),
+            topic_exists: true,
+            topic_id: TOPIC_ID,
+            down: Vec::new(),
+            silent: Vec::new(),
+            brokers,
+            sessions: true,
+            closest: None,
+            versions: SortedMap::new(),
+            finalized: Vec::new(),
+            rule: Box::new(|_| Fall::Answer),
+            handlers: SortedMap::new(),
+            mangle: None,
+            next_producer_id: 1000,
+            first_producer_epoch: 0,
+            seen: Vec::new(),
+            events: Vec::new(),
+            exit: None,
+            stdout: String::new(),
+            stderr: String::new(),
+            trace: Vec::new(),
+            conns: SortedMap::new(),
+            due: alloc::collections::BTreeMap::new(),
+            next: 0,
+            fetch_sessions: SortedMap::new(),
+            held: SortedMap::new(),
+            out: Outputs::new(0),
+        }
+    }
+
+    /// Fills a partition with values as one batch, in its present epoch.
+    pub fn produce(&mut self, partition: usize, values: &[&str]) {
+        let mut builder = BatchBuilder::new();
+        let now_ms = WALL_AT_START + self.now.0 as i64 / 1_000_000;
+        for value in values {
+            builder.append(now_ms, None, Some(value.as_bytes()), &[]);
+        }
+        let batch = builder.finish(&StdCodecs, &BatchOptions::default()).unwrap();
+        self.partitions[partition].append(&Rope::from(batch));
+    }
+
+    pub fn start(&mut self, machine: &mut dyn Machine) {
+        self.input(machine, Input::Start);
+    }
+
+    pub fn stop(&mut self, machine: &mut dyn Machine) {
+        self.input(machine, Input::Stop);
+    }
+
+    /// Lets time pass until `until`.
+    pub fn run(&mut self, machine: &mut dyn Machine, until: Instant) {
+        let mut steps = 0;
+        loop {
+            steps += 1;
+            assert!(steps < 1_000_000, "livelock at {:?}: {:?}", self.now, self.seen.last());
+            let event = self.due.first_key_value().map(|(&(at, _), _)| at);
+            let timer = machine.deadline().map(|at| at.max(self.now));
+            match (event, timer) {
+                (Some(at), timer) if at <= until && timer.is_none_or(|timer| at <= timer) => {
+                    self.now = at;
+                    let (_, due) = self.due.pop_first().unwrap();
+                    self.deliver(machine, due);
+                }
+                (_, Some(at)) if at <= until => {
+                    self.now = at;
+                    self.input(machine, Input::Timer);
+                }
+                _ => break,
+            }
+        }
+        self.now = until;
+    }
+
+    /// The process of a broker dies: its connections are reset.
+    pub fn kill(&mut self, node: i32) {
+        self.down.push(node);
+        let dead: Vec<ConnId> =
+            self.conns.iter().filter(|&(_, &to)| to == node).map(|(&conn, _)| conn).collect();
+        for conn in dead {
+            self.break_off(conn);
+        }
+    }
+
+    pub fn count(&self, key: ApiKey) -> usize {
+        self.seen.iter().filter(|seen| seen.key == key).count()
+    }
+
+    /// What was acknowledged: number, offset and partition; `-1` for an unknown offset.
+    pub fn acked(&self) -> Vec<(u64, i64, i32)> {
+        let mut acked = Vec::new();
+        for (_, event) in &self.events {
+            if let ClientEvent::BatchAcked { partition, base_offset, records } = event {
+                for (i, made) in records.iter().enumerate() {
+                    let offset = if *base_offset < 0 { -1 } else { base_offset + i as i64 };
+                    acked.push((made.number, offset, partition.partition));
+                }
+            }
+        }
+        acked
+    }
+
+    pub fn failed(&self) -> Vec<(u64, Fate, &'static str, String)> {
+        let mut failed = Vec::new();
+        for (_, event) in &self.events {
+            if let ClientEvent::BatchFailed { error, message, fate, records, .. } = event {
+                let tell = |made: &Made| (made.number, *fate, *error, message.clone());
+                failed.extend(records.iter().map(tell));
+            }
+        }
+        failed
+    }
+
+    /// Offset and message number of what was polled of a partition.
+    pub fn polled(&self, partition: i32) -> Vec<(i64, u32)> {
+        let mut polled = Vec::new();
+        for (_, event) in &self.events {
+            if let ClientEvent::Polled(event) = event
+                && event.partition.partition == partition
+            {
+                polled.extend(event.records.iter().map(|record| (record.offset, record.message.number)));
+            }
+        }
+        polled
+    }
+
+    pub fn input(&mut self, machine: &mut dyn Machine, input: Input) {
+        let wall_ms = WALL_AT_START + self.now.since(Instant(0)).as_millis() as i64;
+        machine.handle(Now { mono: self.now, wall_ms }, input, &StdCodecs, &mut self.out);
+        for output in core::mem::take(&mut self.out.items) {
+            self.trace.extend_from_slice(format!("{:?} {output:?}\n", self.now).as_bytes());
+            self.carry_out(output);
+        }
+    }
+
+    fn carry_out(&mut self, output: Output) {
+        match output {
+            Output::Connect { conn, to } => {
+                let node = to.host.strip_prefix("broker-").and_then(|id| id.parse().ok());
+                let Some(node) = node.filter(|node| (1..=self.brokers).contains(node)) else {
+                    let input = Input::ConnectFailed { conn, why: ConnError::UnknownHost };
+                    return self.later(LATENCY, Due::ToClient { input });
+                };
+                if self.silent.contains(&node) {
+                    return;
+                }
+                let input = if self.down.contains(&node) {
+                    Input::ConnectFailed { conn, why: ConnError::Refused }
+                } else {
+                    self.conns.insert(conn, node);
+                    Input::Connected { conn }
+                };
+                self.later(LATENCY, Due::ToClient { input });
+            }
+            Output::Send { conn, frame } => self.later(LATENCY, Due::ToBroker { conn, frame }),
+            Output::Close { conn } => drop(self.conns.remove(&conn)),
+            Output::Event(event) => self.events.push((self.now, event)),
+            Output::Stdout(text) => self.stdout.push_str(&text),
+            Output::Stderr(text) => self.stderr.push_str(&text),
+            Output::Exit { code } => self.exit = Some(code),
+        }
+    }
+
+    fn later(&mut self, after: Nanos, due: Due) {
+        self.next += 1;
+        self.due.insert((self.now + after, self.next), due);
+    }
+
+    fn break_off(&mut self, conn: ConnId) {
+        self.held.remove(&conn);
+        if self.conns.remove(&conn).is_some() {
+            self.later(LATENCY, Due::ToClient { input: Input::Closed { conn, why: ConnError::Reset } });
+        }
+    }
+
+    fn deliver(&mut self, machine: &mut dyn Machine, due: Due) {
+        match due {
+            Due::ToClient { mut input } => {
+                if let (Some(rng), Input::Frame { frame, .. }) = (&mut self.mangle, &mut input) {
+                    mangle(frame, rng);
+                }
+                let dead = match &input {
+                    Input::Frame { conn, .. } => !self.conns.contains_key(conn),
+                    _ => false,
+                };
+                if !dead {
+                    self.input(machine, input);
+                }
+            }
+            Due::ToBroker { conn, frame } => {
+                let Some(&node) = self.conns.get(&conn) else { return };
+                if let Some(held) = self.held.get_mut(&conn) {
+                    held.push(frame);
+                } else if !self.silent.contains(&node) {
+                    self.request(conn, node, &frame);
+                }
+            }
+            Due::Fetch { conn, node, version, correlation, wanted, session } => {
+                let response = self.fetch_response(node, version, &wanted, session);
+                self.answer(conn, ApiKey::Fetch, version, correlation, &response);
+                for frame in self.held.remove(&conn).unwrap_or_default() {
+                    self.deliver(machine, Due::ToBroker { conn, frame });
+                }
+            }
+        }
+    }
+
+    fn request(&mut self, conn: ConnId, node: i32, frame: &Rope) {
+        let frame = frame.slice(4, frame.len() - 4);
+        let mut r = Reader::new(&frame);
+        let header = RequestHeader::decode(&mut r).unwrap();
+        let (key, version) = (header.key().unwrap(), header.api_version);
+        let seen = Seen { at: self.now, node, key, version };
+        self.seen.push(seen);
+        let fall = (self.rule)(&seen);
+        if fall == Fall::Break {
+            return self.break_off(conn);
+        }
+        let correlation = header.correlation_id;
+        if let Some(handler) = self.handlers.get_mut(&key) {
+            if let Some(frame) = handler(version, correlation, &mut r) {
+                let frame = frame.slice(4, frame.len() - 4);
+                self.later(LATENCY, Due::ToClient { input: Input::Frame { conn, frame } });
+            }
+            return;
+        }
+        match key {
+            ApiKey::ApiVersions => self.api_versions(conn, version, correlation),
+            ApiKey::Metadata => {
+                let request = MetadataRequest::decode(&mut r, version).unwrap();
+                let response = self.metadata(&request, version);
+                self.answer_unless(fall, conn, key, version, correlation, &response);
+            }
+            ApiKey::Produce => {
+                let request = ProduceRequest::decode(&mut r, version).unwrap();
+                r.finish().unwrap();
+                let response = self.produced(node, &request, version, fall);
+                if request.acks != 0 {
+                    self.answer_unless(fall, conn, key, version, correlation, &response);
+                }
+            }
+            ApiKey::InitProducerId => {
+                let request = InitProducerIdRequest::decode(&mut r, version).unwrap();
+                assert_eq!(request.transactional_id, None);
+                let response = self.producer_id(fall);
+                self.answer_unless(fall, conn, key, version, correlation, &response);
+            }
+            ApiKey::Fetch => {
+                let request = FetchRequest::decode(&mut r, version).unwrap();
+                self.fetch(conn, node, &request, version, correlation, fall);
+            }
+            ApiKey::ListOffsets => {
+                let request = ListOffsetsRequest::decode(&mut r, version).unwrap();
+                let response = self.list_offsets(node, &request, fall);
+                self.answer_unless(fall, conn, key, version, correlation, &response);
+            }
+            ApiKey::OffsetForLeaderEpoch => {
+                let request = OffsetForLeaderEpochRequest::decode(&mut r, version).unwrap();
+                let response = self.epoch_ends(node, &request);
+                self.answer_unless(fall, conn, key, version, correlation, &response);
+            }
+            other => panic!("the scripted broker does not know {other}"),
+        }
+        if fall == Fall::DoAndBreak {
+            self.break_off(conn);
+        }
+    }
+
+    fn answer_unless<'a, M: Message<'a>>(
+        &mut self,
+        fall: Fall,
+        conn: ConnId,
+        key: ApiKey,
+        version: i16,
+        correlation: i32,
+        response: &M,
+    ) {
+        if fall != Fall::DoAndBreak {
+            self.answer(conn, key, version, correlation, response);
+        }
+    }
+
+    pub fn answer<'a, M: Message<'a>>(
+        &mut self,
+        conn: ConnId,
+        key: ApiKey,
+        version: i16,
+        correlation: i32,
+        response: &M,
+    ) {
+        let frame = encode_response(key, version, correlation, response).unwrap();
+        let frame = frame.slice(4, frame.len() - 4);
+        self.later(LATENCY, Due::ToClient { input: Input::Frame { conn, frame } });
+    }
+}
+
+/// Flips bits of every third frame, or cuts it off.
+fn mangle(frame: &mut Rope, rng: &mut Rng) {
+    let mut bytes = frame.to_bytes().to_vec();
+    // The correlation id stays, so that what comes after it is looked at.
+    if below(rng, 3) > 0 || bytes.len() <= 4 {
+        return;
+    }
+    let at = 4 + below(rng, bytes.len() as u64 - 4) as usize;
+    match below(rng, 4) {
+        0 => bytes.truncate(at),
+        1 => bytes[at] = 0xff,
+        _ => bytes[at] ^= 1 << below(rng, 8),
+    }
+    *frame = Rope::from(bytes::Bytes::from(bytes));
+}
+
+/// Settings from pairs.
+pub fn settings(pairs: &[(&str, &str)]) -> SortedMap<String, String> {
+    pairs.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect()
+}
+
+/// A topic's name as specs want it.
+pub fn topic() -> Arc<str> {
+    TOPIC.into()
+}

@@ -1,0 +1,49 @@
+"""What the clients are built from, in pinned versions: everything goes to target/clients."""
+
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+
+HERE = pathlib.Path(__file__).resolve().parent
+BUILT = HERE.parents[1] / "target" / "clients"
+HIGHWATER = str(HERE.parents[1] / "target" / "debug" / "highwater")
+PYTHON = BUILT / "venv" / "bin" / "python"
+
+
+def python() -> None:
+    """Installs the Python clients."""
+    if not PYTHON.exists():
+        subprocess.run([sys.executable, "-m", "venv", BUILT / "venv"], check=True)
+    pip: list[str | pathlib.Path] = [PYTHON, "-m", "pip", "install", "--quiet", "--disable-pip-version-check"]
+    subprocess.run([*pip, "--requirement", HERE / "python" / "requirements.txt"], check=True)
+
+
+def with_python() -> None:
+    """Lets this program go on in a Python that has the clients."""
+    if pathlib.Path(sys.prefix) != BUILT / "venv":
+        python()
+        os.execv(PYTHON, [str(PYTHON), *sys.argv])
+
+
+def go(name: str) -> None:
+    """Builds the program of a Go client."""
+    subprocess.run(["go", "build", "-o", BUILT / name, f"./{name}"], cwd=HERE / "go", check=True)
+
+
+def node() -> None:
+    subprocess.run(["npm", "ci", "--silent", "--no-audit", "--no-fund"], cwd=HERE / "kafkajs", check=True)
+
+
+def kafka() -> pathlib.Path:
+    """Fetches Apache Kafka's jars with Maven, unless that was done before. Returns a directory for --kafka-home."""
+    pom, home = HERE / "apache" / "pom.xml", BUILT / "apache-kafka"
+    # Written last, so that an interrupted download or a changed version is fetched again.
+    fetched = home / "pom.xml"
+    if not fetched.exists() or fetched.read_text() != pom.read_text():
+        shutil.rmtree(home, ignore_errors=True)
+        goal = ["dependency:copy-dependencies", f"-DoutputDirectory={home / 'libs'}"]
+        subprocess.run(["mvn", "--quiet", "--batch-mode", "--file", pom, *goal], check=True, stdout=sys.stderr, timeout=1200)
+        shutil.copyfile(pom, fetched)
+    return home

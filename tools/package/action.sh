@@ -1,0 +1,96 @@
+#!/usr/bin/env bash
+# What action.yml runs. It works without GitHub too: the inputs are environment variables.
+#
+#   tools/package/action.sh prepare    print where the binary goes, and a name for it in a cache
+#   tools/package/action.sh install    put it there: from WHEEL, or built from this checkout
+#   tools/package/action.sh sweep      run each SCENARIO; the exit code is that of the first failure
+set -euo pipefail
+here=$(cd "$(dirname "$0")/../.." && pwd)
+folder=${RUNNER_TEMP:-/tmp}/highwater
+program=$folder/bin/highwater
+
+fail() {
+  echo "::error title=Highwater::$*"
+  exit 2
+}
+
+# Hands a value to later steps.
+output() { echo "$1=$2" >>"${GITHUB_OUTPUT:-/dev/stdout}"; }
+
+prepare() {
+  local sources libc
+  rm -f "$program" # Of an earlier step, which may have had another wheel.
+  sources=$(cd "$here" && find . -type d \( -name 'target*' -o -name .git \) -prune -o -type f -print0 |
+    LC_ALL=C sort -z | xargs -0 sha256sum | sha256sum | cut -c 1-16)
+  # A binary that was built with a newer libc may not start with an older one.
+  libc=$(getconf GNU_LIBC_VERSION 2>/dev/null | tr ' ' - || true)
+  output program "$program"
+  output key "highwater-$(uname -s)-$(uname -m)-${libc:-other}-$sources"
+}
+
+install() {
+  if [ -n "${WHEEL:-}" ]; then
+    # --target also works where the system's Python accepts no packages.
+    PIP_ROOT_USER_ACTION=ignore python3 -m pip install --quiet --disable-pip-version-check --no-deps --upgrade --target "$folder" "$WHEEL" ||
+      fail "the wheel cannot be installed"
+  elif ! "$program" --version 2>/dev/null; then
+    command -v cargo >/dev/null || fail "cargo is missing: install Rust in an earlier step, or give a wheel"
+    # Begun here, cargo does not look at the toolchain and the settings of the repository that is tested.
+    (cd "$here" && env -u RUSTFLAGS cargo install --locked --force --path highwater --root "$folder") ||
+      fail "Highwater cannot be built"
+  fi
+  "$program" --version
+}
+
+sweep() {
+  local words scenario code=0 this count=0 reports pages names="/" args=() scenarios=()
+  # Splits at blanks and knows quotation marks, but runs nothing.
+  words=$(xargs -rn 1 printf '%s\n' <<<"${ARGS:-}") || fail "a quotation mark in args is not closed"
+  [ -z "$words" ] || mapfile -t args <<<"$words"
+  # shellcheck disable=SC2153 # SCENARIO is an input.
+  while read -r scenario; do
+    [ -z "$scenario" ] || scenarios+=("$scenario")
+  done <<<"${SCENARIO//$'\r'/}"
+  [ ${#scenarios[@]} -gt 0 ] || fail "the input scenario is missing"
+
+  reports=$(mktemp -d)
+  for scenario in "${scenarios[@]}"; do
+    count=$((count + 1))
+    echo "== $scenario"
+    this=0
+    # Scenarios of different folders may have one name, and so would their pages.
+    # shellcheck disable=SC2153 # PAGES is an input.
+    pages=$PAGES
+    [[ "$names" != *"/$(basename "$scenario")/"* ]] || pages=$PAGES/$count
+    names+="$(basename "$scenario")/"
+    "$program" sweep --seeds "$SEEDS" --budget "$BUDGET" --github --sarif "$reports/$count.sarif" \
+      --junit "$reports/$count.xml" --html "$pages" "${args[@]}" -- "$scenario" || this=$?
+    # A sweep that ended early (7) is the weakest of failures.
+    if [ "$code" = 0 ] || { [ "$code" = 7 ] && [ "$this" != 0 ]; }; then code=$this; fi
+    [ "$this" != 130 ] || break
+  done
+
+  output name "$(basename "$JUNIT" .xml)-${GITHUB_JOB:-job}-${JOB_INDEX:-0}"
+  collect sarif "$SARIF" "$reports"/*.sarif
+  collect junit "$JUNIT" "$reports"/*.xml
+  rm -rf "$reports"
+  # Where nothing failed, there are none.
+  find "$PAGES" -type d -empty -delete 2>/dev/null || true
+  [ ! -d "$PAGES" ] || output pages "$PAGES"
+  return "$code"
+}
+
+# Puts one file where the user wants it. A scenario that is not valid has none.
+collect() {
+  local kind=$1 into=$2
+  shift 2
+  [ -e "$1" ] || return 0
+  mkdir -p "$(dirname "$into")"
+  if [ $# = 1 ]; then cp "$1" "$into"; else "$here/tools/package/merge" "$into" "$@"; fi
+  output "$kind" "$into"
+}
+
+case ${1:-} in
+  prepare | install | sweep) "$1" ;;
+  *) echo "usage: tools/package/action.sh prepare|install|sweep" >&2 && exit 2 ;;
+esac
