@@ -53,7 +53,7 @@ pub enum StorageCommand {
     RandomUuid,
 }
 
-fn failed(why: &str) -> u8 {
+fn failed(why: &dyn std::fmt::Display) -> u8 {
     out::tell(&format!("error: {why}"));
     FAILED
 }
@@ -107,7 +107,7 @@ pub fn storage(command: &StorageCommand) -> u8 {
                 out::plain(&text);
                 return if is_right { 0 } else { FAILED };
             }
-            Err(why) => Err(why),
+            Err(why) => return failed(&why),
         },
         StorageCommand::RandomUuid => Ok(single::random_id() + "\n"),
         StorageCommand::Format { config, cluster_id, standalone, no_initial_controllers } => {
@@ -116,7 +116,10 @@ pub fn storage(command: &StorageCommand) -> u8 {
                 (_, true) => FirstVoters::Join,
                 _ => FirstVoters::Unsaid,
             };
-            Properties::read(config).and_then(|properties| single::format(&properties, cluster_id, first))
+            match Properties::read(config) {
+                Ok(properties) => single::format(&properties, cluster_id, first),
+                Err(why) => return failed(&why),
+            }
         }
     };
     match done {

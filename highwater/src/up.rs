@@ -95,7 +95,7 @@ pub fn up(args: &UpArgs) -> u8 {
     };
     let cluster = match Cluster::up(spec) {
         Ok(cluster) => Arc::new(cluster),
-        Err(why) => return failed(&why.to_string()),
+        Err(why) => return failed(&why),
     };
     let metrics = match metrics(metrics_port, cluster.clone()) {
         Ok(metrics) => metrics,
@@ -137,7 +137,7 @@ pub fn metrics(port: Option<TcpListener>, source: Arc<dyn Source>) -> Result<Opt
     port.map(|port| Metrics::listen(port, source)).transpose().map_err(|e| format!("no metrics: {e}"))
 }
 
-fn failed(why: &str) -> u8 {
+fn failed(why: &dyn std::fmt::Display) -> u8 {
     out::tell(&format!("error: {why}"));
     FAILED
 }

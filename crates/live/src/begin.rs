@@ -46,7 +46,7 @@ impl Live {
     /// A node that ended by itself, and why.
     fn halted(&self) -> Option<String> {
         self.scenario.cluster.nodes.iter().find_map(|node| match self.nodes.state(&node.name) {
-            State::Halted(why) => Some(format!("{} ended: {why}", node.name)),
+            State::Halted(why) | State::Crashed(why) => Some(format!("{} ended: {why}", node.name)),
             _ => None,
         })
     }

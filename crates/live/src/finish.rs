@@ -57,7 +57,7 @@ impl Live {
             match self.nodes.state(&node.name) {
                 State::Up => {}
                 State::Paused => self.nodes.resume(&node.name)?,
-                State::Down | State::Halted(_) => self.start(&node.name)?,
+                State::Down | State::Halted(_) | State::Crashed(_) => self.start(&node.name)?,
             }
         }
         Ok(())

@@ -119,7 +119,7 @@ impl View for Look<'_> {
         });
         match self.live.nodes.state(name) {
             State::Down => "down",
-            State::Halted(_) => "halted",
+            State::Halted(_) | State::Crashed(_) => "halted",
             State::Paused => "paused",
             State::Up if serves => "running",
             State::Up => "fenced",

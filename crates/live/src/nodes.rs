@@ -12,6 +12,8 @@ pub(crate) enum State {
     Down,
     /// It ended by itself. In words, why.
     Halted(String),
+    /// The node stopped on an assertion, with this message.
+    Crashed(String),
     /// It stands still.
     Paused,
     /// It runs. Whether it serves, the cluster knows.

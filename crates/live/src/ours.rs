@@ -8,7 +8,7 @@ use broker_core::config::NodeConfig;
 use broker_core::event::Event;
 use broker_core::node::NewCluster;
 use server::network::Network;
-use server::{Clock, Cluster, GivenNode, Observer, Phase};
+use server::{Clock, Cluster, GivenNode, NodeFailure, Observer, Phase};
 use sim::mutants;
 use sim::runner::{build, narrator};
 use sim::scenario::{NodeDef, Scenario, node_config};
@@ -61,30 +61,31 @@ fn observer(names: Vec<String>, clock: Clock, tell: Sender<Happened>) -> Observe
 
 impl Nodes for Ours {
     fn start(&self, name: &str) -> Result<(), String> {
-        self.0.begin(name)
+        self.0.begin(name).map_err(|e| e.to_string())
     }
 
     fn kill(&self, name: &str) -> Result<(), String> {
-        self.0.kill(name)
+        self.0.kill(name).map_err(|e| e.to_string())
     }
 
     fn stop(&self, name: &str) -> Result<(), String> {
-        self.0.stop(name)
+        self.0.stop(name).map_err(|e| e.to_string())
     }
 
     fn pause(&self, name: &str) -> Result<(), String> {
-        self.0.pause(name)
+        self.0.pause(name).map_err(|e| e.to_string())
     }
 
     fn resume(&self, name: &str) -> Result<(), String> {
-        self.0.resume(name)
+        self.0.resume(name).map_err(|e| e.to_string())
     }
 
     fn state(&self, name: &str) -> State {
         let status = self.0.status().into_iter().find(|node| *node.name == *name);
         match status.map(|node| node.phase) {
             None | Some(Phase::Down) => State::Down,
-            Some(Phase::Failed(why)) => State::Halted(why),
+            Some(Phase::Failed(why @ NodeFailure::Assertion(_))) => State::Crashed(why.to_string()),
+            Some(Phase::Failed(why)) => State::Halted(why.to_string()),
             Some(Phase::Paused) => State::Paused,
             Some(_) => State::Up,
         }

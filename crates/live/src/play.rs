@@ -181,9 +181,7 @@ impl Live {
             return Err(Stop::Liveness(format!("the run exceeded its limit of {limit}")));
         }
         for node in &self.scenario.cluster.nodes {
-            if let State::Halted(why) = self.nodes.state(&node.name)
-                && why.contains("stopped on an assertion")
-            {
+            if let State::Crashed(why) = self.nodes.state(&node.name) {
                 return Err(Stop::Crash(format!("{}: {why}", node.name)));
             }
         }

@@ -5,6 +5,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use crate::NodeFailure;
+
 /// Where a node stands.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Phase {
@@ -20,8 +22,8 @@ pub enum Phase {
     Stopping,
     /// It stands still.
     Paused,
-    /// It ended by itself. In words, why.
-    Failed(String),
+    /// The node ended without being stopped or killed.
+    Failed(NodeFailure),
 }
 
 impl Phase {

@@ -13,6 +13,7 @@ mod clock;
 mod cluster;
 pub mod control;
 mod disk;
+mod error;
 mod framing;
 mod layout;
 mod lock;
@@ -33,6 +34,7 @@ use broker_core::event::Event;
 pub use board::Phase;
 pub use clock::Clock;
 pub use cluster::{Cluster, ClusterSpec, GivenNode, NodeStatus};
+pub use error::{DirectoryError, NodeError, NodeFailure, OsError, StorageError, WriteError};
 
 /// Hears what happens in nodes, on their threads: the node's name, and the event.
 pub type Observer = Arc<dyn Fn(&str, &Event) + Send + Sync>;
@@ -120,12 +122,12 @@ pub enum UpError {
     #[error(transparent)]
     Config(#[from] ConfigError),
     /// The new directories could not be written.
-    #[error("cannot format {}: {why}", dir.display())]
+    #[error("cannot format {}: {error}", dir.display())]
     Format {
         /// The directory.
         dir: PathBuf,
-        /// In words.
-        why: String,
+        /// The cause.
+        error: StorageError,
     },
     /// The operating system gives no thread.
     #[error("cannot start a node: {0}")]

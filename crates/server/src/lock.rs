@@ -6,27 +6,23 @@ use std::path::{Component, Path, PathBuf};
 use broker_core::config::NodeConfig;
 use rustix::fs::{FlockOperation, fcntl_lock, flock};
 
+use crate::DirectoryError;
+
 /// Kafka's name of the file.
-const NAME: &str = ".lock";
+pub(crate) const NAME: &str = ".lock";
 
 /// The maximum number of symbolic links in one path, as on Linux.
 const MAX_LINKS: u32 = 40;
 
 /// Refuses two names of one directory, as `LogManager.createAndValidateLogDirs` does. The locks cannot: they belong to
 /// the process.
-pub(crate) fn check_distinct(root: &Path, config: &NodeConfig) -> Result<(), String> {
+pub(crate) fn check_distinct(root: &Path, config: &NodeConfig) -> Result<(), DirectoryError> {
     let mut seen: Vec<(PathBuf, PathBuf)> = Vec::new();
     for dir in directories(root, config) {
         let mut links_left = MAX_LINKS;
         let real = canonical(&dir, &mut links_left);
         if let Some((first, _)) = seen.iter().find(|(_, other)| *other == real) {
-            return Err(format!(
-                "Duplicate log directory found: {} and {} are both {}. Name each directory once, and by the same path \
-                 in log.dirs and metadata.log.dir.",
-                first.display(),
-                dir.display(),
-                real.display()
-            ));
+            return Err(DirectoryError::Duplicate { first: first.clone(), second: dir, real });
         }
         seen.push((dir, real));
     }
@@ -60,16 +56,13 @@ fn directories(root: &Path, config: &NodeConfig) -> impl Iterator<Item = PathBuf
 
 /// Takes the log directories of a node as Apache Kafka does, so that neither it nor another process of ours uses them
 /// meanwhile. They are free again when the files are closed.
-pub(crate) fn log_dirs(root: &Path, config: &NodeConfig) -> Result<Vec<File>, String> {
+pub(crate) fn log_dirs(root: &Path, config: &NodeConfig) -> Result<Vec<File>, DirectoryError> {
     let mut locks = Vec::new();
     for dir in directories(root, config) {
         // A directory that cannot be written to is offline; the node finds that out itself.
         let Ok(file) = open(&dir) else { continue };
         if fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive).is_err() {
-            return Err(format!(
-                "Failed to acquire lock on file {NAME} in {}. A Kafka instance in another process or thread is using this directory.",
-                dir.display()
-            ));
+            return Err(DirectoryError::Locked(dir));
         }
         locks.push(file);
     }

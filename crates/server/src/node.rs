@@ -21,7 +21,7 @@ use crate::metrics::{self, Counters, Sample};
 use crate::net::{Bound, Limits, News};
 use crate::network::Network;
 use crate::wired::Wired;
-use crate::{Observer, lock, seed};
+use crate::{NodeFailure, Observer, lock, seed};
 
 /// So many inputs are taken before timers and syncs are looked at again.
 const ROUND: usize = 256;
@@ -105,11 +105,7 @@ pub(crate) fn start(start: Start, board: Arc<Board>) -> std::io::Result<Running>
     let run = move || {
         let at = start.at;
         let lived = catch_unwind(AssertUnwindSafe(|| live(start, net, &asked, &board)));
-        board.set(
-            at,
-            lived
-                .unwrap_or_else(|panic| Phase::Failed(format!("stopped on an assertion: {}", text(&*panic)))),
-        );
+        board.set(at, lived.unwrap_or_else(|panic| Phase::Failed(NodeFailure::Assertion(text(&*panic)))));
     };
     let thread = std::thread::Builder::new().name(name).spawn(run)?;
     Ok(Running { commands, waker, thread })
@@ -141,10 +137,10 @@ fn live(start: Start, mut net: Wired, asked: &Receiver<Command>, board: &Board) 
         // Without it the node would hear of the sync with its next input.
         waker.wake().ok();
     });
-    let failed = |why: &dyn std::fmt::Display| Phase::Failed(why.to_string());
+    let failed = |error: std::io::Error| Phase::Failed(NodeFailure::Start(error.into()));
     let mut disk = match FileDisk::new(&root, lasts, medium, wake) {
         Ok(disk) => disk,
-        Err(error) => return failed(&error),
+        Err(error) => return failed(error),
     };
     let (node, _locks) = match open(config, &root, clock, &mut disk) {
         Ok(opened) => opened,
@@ -152,7 +148,7 @@ fn live(start: Start, mut net: Wired, asked: &Receiver<Command>, board: &Board) 
     };
     for (listener, bound) in ports {
         if let Err(error) = net.sockets.listen(bound, listener, node.frame_limit(listener)) {
-            return failed(&error);
+            return failed(error);
         }
     }
     let mut out = Outputs::new(0);
@@ -190,18 +186,14 @@ fn open(
     root: &Path,
     clock: Clock,
     files: &mut FileDisk,
-) -> Result<(Node, Vec<File>), String> {
-    let told =
-        |error: OpenError| error.with_dirs(|dir| disk::at(root, dir).display().to_string()).to_string();
+) -> Result<(Node, Vec<File>), NodeFailure> {
+    let told = |error: OpenError| error.with_dirs(|dir| disk::at(root, dir).display().to_string());
     // Nothing is written into directories of another node, not even the lock.
     lock::check_distinct(root, &config)?;
     Node::check_directories(&config, files).map_err(told)?;
     let locks = lock::log_dirs(root, &config)?;
     let written = Node::assign_directory_ids(&config, seed(), files).map_err(told)?;
-    files.wait_for(&written).map_err(|error| {
-        let why = files.take_complaints().pop().unwrap_or(error.to_string());
-        format!("cannot write a directory.id into meta.properties: {why}")
-    })?;
+    files.wait_for(&written).map_err(|error| NodeFailure::DirectoryId(files.explain(error)))?;
     let node = Node::open(config, seed(), clock.now(), Arc::new(StdCodecs), files).map_err(told)?;
     Ok((node, locks))
 }
@@ -255,7 +247,7 @@ impl Life {
     fn wait_and_take(&mut self) {
         let longest = self.node.deadline().map(|at| self.clock.until(at));
         if let Err(error) = self.net.wait(longest, &mut || self.out.next_conn()) {
-            self.ended = Some(Phase::Failed(format!("cannot wait for its sockets: {error}")));
+            self.ended = Some(Phase::Failed(NodeFailure::Poll(error.into())));
         }
         while let Some((ticket, result)) = self.disk.take_synced() {
             self.take(Input::Synced { ticket, result });
@@ -323,7 +315,7 @@ impl Life {
                     }
                     self.observe(&event);
                 }
-                Output::Halt { why } => self.ended = Some(Phase::Failed(why)),
+                Output::Halt { why } => self.ended = Some(Phase::Failed(NodeFailure::Halted(why))),
                 Output::Stopped => self.ended = Some(Phase::Down),
             }
         }

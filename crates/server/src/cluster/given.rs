@@ -17,7 +17,7 @@ use crate::clock::Clock;
 use crate::disk::{FileDisk, Lasts};
 use crate::net::{Bound, bind};
 use crate::network::Network;
-use crate::{Observer, UpError, seed};
+use crate::{Observer, StorageError, UpError, seed};
 
 /// A node, and its configuration.
 #[derive(Clone, Debug)]
@@ -42,7 +42,7 @@ impl Cluster {
         for node in nodes {
             let name: Arc<str> = node.name.as_str().into();
             let root = dir.join(&node.name);
-            format(&node, &root, clock).map_err(|why| UpError::Format { dir: root.clone(), why })?;
+            format(&node, &root, clock).map_err(|error| UpError::Format { dir: root.clone(), error })?;
             let free = |_| bind(&Endpoint::new("localhost", 0)).map_err(|e| UpError::port(0, e));
             let bound: Vec<Bound> = node.config.listeners.iter().map(free).collect::<Result<_, _>>()?;
             for (listener, bound) in node.config.listeners.iter().zip(&bound) {
@@ -79,12 +79,10 @@ impl Cluster {
     }
 }
 
-fn format(node: &GivenNode, root: &Path, clock: Clock) -> Result<(), String> {
-    std::fs::create_dir_all(root).map_err(|e| e.to_string())?;
-    let disk = FileDisk::new(root, Lasts::WithUs, Arc::default(), Arc::new(|| {}));
-    let mut disk = disk.map_err(|e| e.to_string())?;
-    disk.mkdir(&node.config.metadata.dir).map_err(|e| e.to_string())?;
-    let formatted = Node::format(&node.config, &node.cluster, seed(), clock.now(), &StdCodecs, &mut disk);
-    let tickets = formatted.map_err(|e| e.to_string())?;
-    disk.wait_for(&tickets).map_err(|why| disk.take_complaints().pop().unwrap_or(why.to_string()))
+fn format(node: &GivenNode, root: &Path, clock: Clock) -> Result<(), StorageError> {
+    std::fs::create_dir_all(root)?;
+    let mut disk = FileDisk::new(root, Lasts::WithUs, Arc::default(), Arc::new(|| {}))?;
+    disk.mkdir(&node.config.metadata.dir)?;
+    let tickets = Node::format(&node.config, &node.cluster, seed(), clock.now(), &StdCodecs, &mut disk)?;
+    disk.wait_for(&tickets).map_err(|error| disk.explain(error).into())
 }

@@ -25,7 +25,7 @@ use crate::metrics::{Sample, Source};
 use crate::net::{Bound, bind};
 use crate::network::Network;
 use crate::node::{Command, Running, Start, start};
-use crate::{Observer, UpError, lock, seed};
+use crate::{NodeError, Observer, StorageError, UpError, lock, seed};
 pub use given::GivenNode;
 
 /// A broker may hand over its leadership for so long before it is ended.
@@ -128,7 +128,8 @@ impl Cluster {
         };
         let clock = Clock::default();
         let lasts = lasts(&temporary);
-        format(&layout, &members, lasts, clock).map_err(|why| UpError::Format { dir: dir.clone(), why })?;
+        format(&layout, &members, lasts, clock)
+            .map_err(|error| UpError::Format { dir: dir.clone(), error })?;
         let cluster = Cluster {
             board: Arc::new(Board::new(members.len())),
             network: Arc::new(Network::new(members.iter().flat_map(places))),
@@ -147,14 +148,16 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// Waits until all nodes serve. `Err`: in words, what does not.
-    pub fn wait_ready(&self) -> Result<(), String> {
+    /// Waits until all nodes serve.
+    pub fn wait_ready(&self) -> Result<(), NodeError> {
         let settled = |phases: &[Phase]| {
             phases.iter().all(|p| *p == Phase::Running) || phases.iter().any(Phase::has_ended)
         };
         self.board.wait(READY, settled);
         let late = self.status().into_iter().find(|node| node.phase != Phase::Running);
-        late.map_or(Ok(()), |node| Err(format!("{}: {}", node.name, node.phase)))
+        late.map_or(Ok(()), |node| {
+            Err(NodeError::NotReady { name: node.name.to_string(), phase: node.phase })
+        })
     }
 
     /// The links between its nodes.
@@ -178,87 +181,86 @@ impl Cluster {
     }
 
     /// Ends a node as kill -9 does: nothing is handed over, nothing more is written.
-    pub fn kill(&self, name: &str) -> Result<(), String> {
+    pub fn kill(&self, name: &str) -> Result<(), NodeError> {
         self.end_at_once(name, |_| Ok(()))
     }
 
     /// Takes the power from a node: it is killed, and what it had not synced is lost.
-    pub fn power_off(&self, name: &str) -> Result<(), String> {
+    pub fn power_off(&self, name: &str) -> Result<(), NodeError> {
         self.end_at_once(name, |member| {
             let Member { config, root, medium, .. } = member;
             let metadata = Some(&config.metadata.dir).filter(|dir| !config.log_dirs.contains(dir));
             let mut dirs = config.log_dirs.iter().chain(metadata).map(|dir| disk::at(root, dir));
-            dirs.try_for_each(|dir| medium.lose_power(&dir).map_err(|e| format!("{}: {e}", dir.display())))
+            dirs.try_for_each(|dir| {
+                medium.lose_power(&dir).map_err(|error| NodeError::PowerOff { dir, error })
+            })
         })
     }
 
     /// Kills a node, and does something before anybody can start it again.
-    fn end_at_once(&self, name: &str, then: fn(&Member) -> Result<(), String>) -> Result<(), String> {
+    fn end_at_once(&self, name: &str, then: fn(&Member) -> Result<(), NodeError>) -> Result<(), NodeError> {
         let at = self.find(name)?;
         // Held until its files are closed: nobody starts it again before.
         let mut running = self.running(at);
         let node = running.take().filter(|_| !self.board.get(at).has_ended());
-        let node = node.ok_or_else(|| format!("{name} does not run"))?;
+        let node = node.ok_or_else(|| NodeError::NotRunning(name.to_owned()))?;
         node.tell(Command::Kill);
         node.join();
         then(&self.members[at])
     }
 
     /// Stops a node as SIGTERM does: a broker hands its leadership over first. One that cannot is ended after half a minute.
-    pub fn stop(&self, name: &str) -> Result<(), String> {
+    pub fn stop(&self, name: &str) -> Result<(), NodeError> {
         let at = self.find(name)?;
         let mut running = self.running(at);
         if self.board.get(at) == Phase::Paused {
-            return Err(format!("{name} is paused and hears nothing: resume it first, or kill it"));
+            return Err(NodeError::Paused(name.to_owned()));
         }
         let node = running.take().filter(|_| !self.board.get(at).has_ended());
-        self.end(vec![(at, node.ok_or_else(|| format!("{name} does not run"))?)]);
+        self.end(vec![(at, node.ok_or_else(|| NodeError::NotRunning(name.to_owned()))?)]);
         Ok(())
     }
 
     /// Starts a node that does not run, and waits until it serves.
-    pub fn start(&self, name: &str) -> Result<(), String> {
+    pub fn start(&self, name: &str) -> Result<(), NodeError> {
         let at = self.find(name)?;
         self.begin(name)?;
         let settled = |phases: &[Phase]| phases[at] == Phase::Running || phases[at].has_ended();
         if !self.board.wait(READY, settled) {
-            return Err(format!(
-                "{name} is {}, and goes on with it: has it its controllers?",
-                self.board.get(at)
-            ));
+            return Err(NodeError::StartTimeout { name: name.to_owned(), phase: self.board.get(at) });
         }
         match self.board.get(at) {
-            Phase::Failed(why) => Err(format!("{name}: {why}")),
+            Phase::Failed(failure) => Err(NodeError::Failed { name: name.to_owned(), failure }),
             _ => Ok(()),
         }
     }
 
     /// Starts a node that does not run, and waits for nothing.
-    pub fn begin(&self, name: &str) -> Result<(), String> {
+    pub fn begin(&self, name: &str) -> Result<(), NodeError> {
         let at = self.find(name)?;
         let mut running = self.running(at);
         if running.is_some() && !self.board.get(at).has_ended() {
-            return Err(format!("{name} runs already"));
+            return Err(NodeError::AlreadyRunning(name.to_owned()));
         }
         if let Some(ended) = running.take() {
             ended.join();
         }
         let bind = |port: &u16| bind(&Endpoint::new("localhost", *port)).map_err(|e| UpError::port(*port, e));
         let bound: Result<Vec<Bound>, UpError> = self.members[at].ports.iter().map(bind).collect();
-        let bound = bound.map_err(|e| e.to_string())?;
-        *running = Some(self.launch(at, bound).map_err(|e| e.to_string())?);
+        let bound = bound.map_err(|error| NodeError::Bind(Box::new(error)))?;
+        *running = Some(self.launch(at, bound).map_err(NodeError::Thread)?);
         Ok(())
     }
 
     /// Lets a node stand still, as SIGSTOP does: connections to it stand, and nothing is answered.
-    pub fn pause(&self, name: &str) -> Result<(), String> {
+    pub fn pause(&self, name: &str) -> Result<(), NodeError> {
         self.signal(name, Command::Pause, |phase| *phase == Phase::Paused)
     }
 
     /// Lets a paused node go on.
-    pub fn resume(&self, name: &str) -> Result<(), String> {
+    pub fn resume(&self, name: &str) -> Result<(), NodeError> {
         if self.board.get(self.find(name)?) != Phase::Paused {
-            return Err(format!("{name} is not paused"));
+            return Err(NodeError::NotPaused(name.to_owned()));
         }
         self.signal(name, Command::Resume, |phase| *phase != Phase::Paused)
     }
@@ -291,19 +293,19 @@ impl Cluster {
         }
     }
 
-    fn signal(&self, name: &str, command: Command, done: fn(&Phase) -> bool) -> Result<(), String> {
+    fn signal(&self, name: &str, command: Command, done: fn(&Phase) -> bool) -> Result<(), NodeError> {
         let at = self.find(name)?;
         let running = self.running(at);
         let node = running.as_ref().filter(|_| !self.board.get(at).has_ended());
-        node.ok_or_else(|| format!("{name} does not run"))?.tell(command);
+        node.ok_or_else(|| NodeError::NotRunning(name.to_owned()))?.tell(command);
         self.board.wait(READY, |phases| done(&phases[at]) || phases[at].has_ended());
         Ok(())
     }
 
-    fn find(&self, name: &str) -> Result<usize, String> {
+    pub(crate) fn find(&self, name: &str) -> Result<usize, NodeError> {
         self.members.iter().position(|member| *member.name == *name).ok_or_else(|| {
-            let names: Vec<&str> = self.members.iter().map(|member| &*member.name).collect();
-            format!("there is no node {name:?}; there are {}", names.join(", "))
+            let known = self.members.iter().map(|member| member.name.to_string()).collect();
+            NodeError::Unknown { name: name.to_owned(), known }
         })
     }
 
@@ -473,20 +475,17 @@ fn properties(
 }
 
 /// Formats the directories that are new, as `kafka-storage format` does, and waits until all of it is durable.
-fn format(layout: &Layout, members: &[Member], lasts: Lasts, clock: Clock) -> Result<(), String> {
+fn format(layout: &Layout, members: &[Member], lasts: Lasts, clock: Clock) -> Result<(), StorageError> {
     let id = layout.cluster_id.clone().unwrap_or_else(|| random_uuid().to_text());
     let cluster = NewCluster { id, voters: None };
-    let disk = FileDisk::new("/", lasts, Arc::default(), Arc::new(|| {}));
-    let mut disk = disk.map_err(|e| e.to_string())?;
+    let mut disk = FileDisk::new("/", lasts, Arc::default(), Arc::new(|| {}))?;
     let mut tickets: Vec<Ticket> = Vec::new();
     for (member, _) in members.iter().zip(&layout.nodes).filter(|(_, node)| !node.formatted) {
-        disk.mkdir(&member.config.metadata.dir).map_err(|e| e.to_string())?;
+        disk.mkdir(&member.config.metadata.dir)?;
         let formatted = Node::format(&member.config, &cluster, seed(), clock.now(), &StdCodecs, &mut disk);
-        tickets.extend(formatted.map_err(|e| e.to_string())?);
+        tickets.extend(formatted?);
     }
-    let durable = disk.wait_for(&tickets).map_err(|e| e.to_string());
-    // What the operating system says is worth more.
-    durable.map_err(|why| disk.take_complaints().pop().unwrap_or(why))
+    disk.wait_for(&tickets).map_err(|error| disk.explain(error).into())
 }
 
 /// An id that no command line takes for an option.

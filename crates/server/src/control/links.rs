@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use wire::sorted::SortedSet;
 
+use super::error::CommandError;
 use crate::cluster::Cluster;
 use crate::network::Fault;
 
@@ -13,10 +14,10 @@ pub(super) fn is_of_links(verb: &str) -> bool {
 }
 
 /// Breaks links, or heals them: those from the first node that is named to the others, or to all if it stands alone.
-pub(super) fn change(cluster: &Cluster, verb: &str, words: &[&str]) -> Result<(), String> {
+pub(super) fn change(cluster: &Cluster, verb: &str, words: &[&str]) -> Result<(), CommandError> {
     let (words, delay) = match (verb, words.split_last()) {
         ("slow", Some((last, rest))) => (rest, time(last)?),
-        ("slow", None) => return Err(SLOW.to_owned()),
+        ("slow", None) => return Err(CommandError::SlowUsage),
         _ => (words, Duration::ZERO),
     };
     let network = cluster.network();
@@ -27,8 +28,8 @@ pub(super) fn change(cluster: &Cluster, verb: &str, words: &[&str]) -> Result<()
     };
     let status = cluster.status();
     let names: Vec<&str> = status.iter().map(|node| &*node.name).collect();
-    if let Some(unknown) = words.iter().find(|word| !names.contains(word)) {
-        return Err(format!("there is no node {unknown:?}; there are {}", names.join(", ")));
+    for word in words {
+        cluster.find(word)?;
     }
     let Some((first, others)) = words.split_first() else {
         return match verb {
@@ -36,8 +37,8 @@ pub(super) fn change(cluster: &Cluster, verb: &str, words: &[&str]) -> Result<()
                 network.set_all(change);
                 Ok(())
             }
-            "slow" => Err(SLOW.to_owned()),
-            _ => Err("cut whom? For example: cut broker-1 broker-2".to_owned()),
+            "slow" => Err(CommandError::SlowUsage),
+            _ => Err(CommandError::CutUsage),
         };
     };
     let others = if others.is_empty() { &names } else { others };
@@ -46,17 +47,15 @@ pub(super) fn change(cluster: &Cluster, verb: &str, words: &[&str]) -> Result<()
     Ok(())
 }
 
-const SLOW: &str = "slow whom, and by how much? For example: slow broker-1 broker-2 200ms";
-
 /// `200ms` or `1.5s`, an hour at most.
-fn time(text: &str) -> Result<Duration, String> {
+fn time(text: &str) -> Result<Duration, CommandError> {
     let number = |text: &str| text.parse::<f64>().ok();
     let seconds = match text.strip_suffix("ms") {
         Some(ms) => number(ms).map(|ms| ms / 1e3),
         None => text.strip_suffix('s').and_then(number),
     };
     let seconds = seconds.filter(|seconds| (0.0..=3600.0).contains(seconds));
-    seconds.map(Duration::from_secs_f64).ok_or_else(|| format!("{text:?} is no time such as 200ms. {SLOW}"))
+    seconds.map(Duration::from_secs_f64).ok_or_else(|| CommandError::InvalidDelay(text.to_owned()))
 }
 
 /// A line for each pair of nodes whose link is broken.
@@ -81,10 +80,10 @@ mod tests {
 
     #[test]
     fn times_are_read_as_people_write_them() {
-        assert_eq!(time("200ms"), Ok(Duration::from_millis(200)));
-        assert_eq!(time("1.5s"), Ok(Duration::from_millis(1500)));
+        assert_eq!(time("200ms").unwrap(), Duration::from_millis(200));
+        assert_eq!(time("1.5s").unwrap(), Duration::from_millis(1500));
         for wrong in ["200", "-1s", "NaNs", "infs", "ms", "s", "", "1e9s", "broker-2"] {
-            assert!(time(wrong).unwrap_err().contains("200ms"), "{wrong}");
+            assert!(time(wrong).unwrap_err().to_string().contains("200ms"), "{wrong}");
         }
     }
 }

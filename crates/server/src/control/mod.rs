@@ -3,6 +3,7 @@
 //! A cluster listens on a socket file, named by its first port, in a directory that only its user may enter. One line is
 //! the question (`kill broker-1`); the answer begins with a line `ok` or `error`.
 
+mod error;
 mod links;
 
 use std::fs::{self, DirBuilder};
@@ -16,6 +17,8 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use crate::cluster::{Cluster, NodeStatus};
+use error::CommandError;
+pub use error::RequestError;
 
 /// A question is shorter than this.
 const LONGEST: u64 = 4096;
@@ -110,8 +113,8 @@ fn answer(cluster: &Cluster, stream: UnixStream) -> io::Result<()> {
     (&stream).write_all(answer.as_bytes())
 }
 
-fn carry_out(cluster: &Cluster, words: &[&str]) -> Result<String, String> {
-    let verb = *words.first().ok_or("nothing was asked")?;
+fn carry_out(cluster: &Cluster, words: &[&str]) -> Result<String, CommandError> {
+    let verb = *words.first().ok_or(CommandError::Empty)?;
     let act = match verb {
         "status" => return Ok(status(cluster)),
         verb if links::is_of_links(verb) => {
@@ -123,10 +126,10 @@ fn carry_out(cluster: &Cluster, words: &[&str]) -> Result<String, String> {
         "start" => Cluster::start,
         "pause" => Cluster::pause,
         "resume" => Cluster::resume,
-        other => return Err(format!("{other:?} cannot be done, but {}", VERBS.join(", "))),
+        other => return Err(CommandError::UnknownVerb(other.to_owned())),
     };
     if words.len() == 1 {
-        return Err(format!("{verb} whom? For example: {verb} broker-1"));
+        return Err(CommandError::NoNode(verb.to_owned()));
     }
     words[1..].iter().try_for_each(|name| act(cluster, name))?;
     Ok(status(cluster))
@@ -141,17 +144,15 @@ pub fn status(cluster: &Cluster) -> String {
 }
 
 /// Asks the cluster whose first broker has this port, and waits for its answer.
-pub fn ask(port: u16, words: &[String]) -> Result<String, String> {
-    let path = socket(port).map_err(|e| e.to_string())?;
-    let nobody = |_| format!("no cluster of yours runs at port {port}: start one with `highwater up`");
-    let mut stream = UnixStream::connect(path).map_err(nobody)?;
-    let lost = |error| format!("the cluster went away before it answered: {error}");
-    stream.write_all((words.join(" ") + "\n").as_bytes()).map_err(lost)?;
+pub fn ask(port: u16, words: &[String]) -> Result<String, RequestError> {
+    let path = socket(port).map_err(RequestError::SocketDir)?;
+    let mut stream = UnixStream::connect(path).map_err(|_| RequestError::NoCluster(port))?;
+    stream.write_all((words.join(" ") + "\n").as_bytes()).map_err(RequestError::Connection)?;
     let mut answer = String::new();
-    stream.read_to_string(&mut answer).map_err(lost)?;
+    stream.read_to_string(&mut answer).map_err(RequestError::Connection)?;
     match answer.split_once('\n') {
         Some(("ok", text)) => Ok(text.to_owned()),
-        Some(("error", why)) => Err(why.to_owned()),
-        _ => Err("the cluster went away before it answered".to_owned()),
+        Some(("error", why)) => Err(RequestError::Refused(why.to_owned())),
+        _ => Err(RequestError::NoResponse),
     }
 }

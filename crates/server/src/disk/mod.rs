@@ -104,6 +104,11 @@ impl FileDisk {
         Ok(())
     }
 
+    /// Adds the operating system's most recent message to an error of this disk.
+    pub fn explain(&mut self, error: DiskError) -> crate::WriteError {
+        crate::WriteError { error, detail: self.take_complaints().pop() }
+    }
+
     /// What the operating system said where the core knows only that it failed: for people.
     pub fn take_complaints(&mut self) -> Vec<String> {
         std::mem::take(&mut self.complaints)

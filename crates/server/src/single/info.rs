@@ -56,7 +56,7 @@ fn look(dir: &str, other: Option<&SortedMap<String, String>>) -> Result<SortedMa
     }
     let failed = |why: String| format!("Error loading {}: {why}", file.display());
     let opened = File::open(&file).map_err(|e| failed(e.to_string()))?;
-    let meta = super::entries(opened).map_err(failed)?;
+    let meta = super::entries(opened).map_err(|e| failed(e.to_string()))?;
     if let Some(missing) = NEEDED.iter().find(|name| !meta.contains_key(**name)) {
         return Err(failed(format!("No {missing} was found.")));
     }

@@ -1,5 +1,6 @@
 //! One node from Kafka's own `server.properties`, and the formatting of its directories.
 
+mod error;
 mod info;
 
 use std::fs::File;
@@ -8,8 +9,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::config::{NodeConfig, gone, without_effect};
-use broker_core::node::{FormatError, NewCluster, Node};
+use broker_core::config::{NodeConfig, without_effect};
+use broker_core::node::{self, NewCluster, Node};
 use broker_core::raft::{ReplicaKey, VoterNode, VoterSet};
 use codecs::StdCodecs;
 use java_properties::PropertiesIter;
@@ -23,7 +24,8 @@ use crate::disk::{FileDisk, Lasts};
 use crate::metrics::{Sample, Source};
 use crate::net::{bind, known};
 use crate::node::{Command, Running, Start, start};
-use crate::{Observer, UpError, seed};
+use crate::{Observer, StorageError, seed};
+pub use error::{FileError, FormatError, PropertiesError, StartError};
 pub use info::info;
 
 /// Settings of directories: their values may be relative to where the process stands.
@@ -42,31 +44,30 @@ pub struct Properties {
 }
 
 impl Properties {
-    /// Reads a file. `Err` is one sentence with the file's name.
-    pub fn read(path: &Path) -> Result<Properties, String> {
-        let file = File::open(path).map_err(|e| e.to_string());
-        let read = file.and_then(Properties::from_text);
-        read.map_err(|why| format!("{}: {why}", path.display()))
+    /// Reads a file.
+    pub fn read(path: &Path) -> Result<Properties, FileError> {
+        let read = File::open(path).map_err(PropertiesError::Io).and_then(Properties::from_text);
+        read.map_err(|error| FileError { path: path.to_owned(), error })
     }
 
     /// Reads what a file holds.
-    pub fn from_text(text: impl Read) -> Result<Properties, String> {
+    pub fn from_text(text: impl Read) -> Result<Properties, PropertiesError> {
         Properties::parse(entries(text)?)
     }
 
-    fn parse(mut given: SortedMap<String, String>) -> Result<Properties, String> {
+    fn parse(mut given: SortedMap<String, String>) -> Result<Properties, PropertiesError> {
         for (name, value) in given.iter_mut().filter(|(name, _)| DIRECTORIES.contains(&name.as_str())) {
             let absolute = |dir: &str| {
-                let path = std::path::absolute(dir.trim()).map_err(|e| format!("{name}: {e}"))?;
-                path.into_os_string().into_string().map_err(|_| format!("{name}: {dir} is no text"))
+                let path = std::path::absolute(dir.trim())
+                    .map_err(|error| PropertiesError::Directory { setting: name.clone(), error })?;
+                path.into_os_string().into_string().map_err(|_| PropertiesError::DirectoryNotUtf8 {
+                    setting: name.clone(),
+                    dir: dir.to_owned(),
+                })
             };
-            *value = value.split(',').map(absolute).collect::<Result<Vec<String>, String>>()?.join(",");
+            *value = value.split(',').map(absolute).collect::<Result<Vec<String>, _>>()?.join(",");
         }
-        let config = NodeConfig::parse(&given).map_err(|error| {
-            let instead =
-                given.keys().find_map(|name| gone(name).filter(|_| error.to_string().contains(name)));
-            instead.map_or(error.to_string(), |instead| format!("{error}: {instead}"))
-        })?;
+        let config = NodeConfig::parse(&given)?;
         plain_text_only(&config)?;
         let idle = |(name, value): (&String, &String)| {
             let why = without_effect(false, name, value).filter(|_| !IN_EFFECT.contains(&name.as_str()))?;
@@ -76,13 +77,13 @@ impl Properties {
     }
 
     /// Whether nobody but this machine can reach its listeners. `Err` names one that others could.
-    fn check_listeners(&self) -> Result<(), String> {
+    fn check_listeners(&self) -> Result<(), StartError> {
         for listener in &self.config.listeners {
             if !known(&listener.endpoint).is_some_and(|address| address.ip().is_loopback()) {
-                return Err(format!(
-                    "listeners: others could reach {}://{}, and there is no security yet: use localhost, or add --insecure-listen",
-                    listener.name, listener.endpoint
-                ));
+                return Err(StartError::Exposed {
+                    listener: listener.name.clone(),
+                    endpoint: listener.endpoint.clone(),
+                });
             }
         }
         Ok(())
@@ -90,21 +91,21 @@ impl Properties {
 }
 
 /// The entries of a properties file. It is decoded first: `java_properties` panics at an end within a character.
-fn entries(text: impl Read) -> Result<SortedMap<String, String>, String> {
+fn entries(text: impl Read) -> Result<SortedMap<String, String>, PropertiesError> {
     let mut bytes = Vec::new();
-    text.take(LARGEST + 1).read_to_end(&mut bytes).map_err(|e| e.to_string())?;
+    text.take(LARGEST + 1).read_to_end(&mut bytes)?;
     if bytes.len() as u64 > LARGEST {
-        return Err(format!("this is no properties file: it has more than {LARGEST} bytes"));
+        return Err(PropertiesError::TooLarge);
     }
     let (text, _, _) = encoding_rs::WINDOWS_1252.decode(&bytes);
     let mut found = SortedMap::new();
     let mut read = PropertiesIter::new_with_encoding(text.as_bytes(), encoding_rs::UTF_8);
-    read.read_into(|name, value| drop(found.insert(name, value))).map_err(|e| e.to_string())?;
+    read.read_into(|name, value| drop(found.insert(name, value)))?;
     Ok(found)
 }
 
 /// A listener that is to be encrypted is not served in plain text.
-fn plain_text_only(config: &NodeConfig) -> Result<(), String> {
+fn plain_text_only(config: &NodeConfig) -> Result<(), PropertiesError> {
     let map = config.given.get("listener.security.protocol.map").map_or("", String::as_str);
     for listener in &config.listeners {
         let mapped = map.split(',').filter_map(|entry| entry.trim().rsplit_once(':'));
@@ -114,10 +115,10 @@ fn plain_text_only(config: &NodeConfig) -> Result<(), String> {
             .next();
         let protocol = protocol.unwrap_or(if listener.controller { "PLAINTEXT" } else { &listener.name });
         if !protocol.eq_ignore_ascii_case("PLAINTEXT") {
-            let name = &listener.name;
-            return Err(format!(
-                "listeners: {name} has the protocol {protocol}, and there is only PLAINTEXT yet"
-            ));
+            return Err(PropertiesError::UnsupportedProtocol {
+                listener: listener.name.clone(),
+                protocol: protocol.to_owned(),
+            });
         }
     }
     Ok(())
@@ -137,7 +138,7 @@ impl Single {
         insecure: bool,
         observer: Option<Observer>,
         measured: bool,
-    ) -> Result<Single, String> {
+    ) -> Result<Single, StartError> {
         if !insecure {
             properties.check_listeners()?;
         }
@@ -146,15 +147,14 @@ impl Single {
         // The core would make the directory first.
         let metadata = Path::new("/").join(&config.metadata.dir);
         if !metadata.join("meta.properties").exists() {
-            let dir = metadata.display();
-            return Err(format!("{dir} is not formatted: `highwater storage format` does it"));
+            return Err(StartError::NotFormatted(metadata));
         }
         let bound = config.listeners.iter().enumerate().map(|(place, listener)| {
             let bound = bind(&listener.endpoint);
-            let text = |e| format!("Socket server failed to bind to {}: {e}.", listener.endpoint);
-            Ok((config.listener_at(place), bound.map_err(text)?))
+            let failed = |error| StartError::Bind { endpoint: listener.endpoint.clone(), error };
+            Ok((config.listener_at(place), bound.map_err(failed)?))
         });
-        let ports = bound.collect::<Result<Vec<_>, String>>()?;
+        let ports = bound.collect::<Result<Vec<_>, StartError>>()?;
         let board = Arc::new(Board::new(1));
         board.set(0, Phase::Starting);
         let name = Arc::from(format!("node {}", config.node_id));
@@ -171,7 +171,7 @@ impl Single {
             observer,
             measured,
         };
-        let running = start(start_with, board.clone()).map_err(|e| UpError::Thread(e).to_string())?;
+        let running = start(start_with, board.clone()).map_err(StartError::Thread)?;
         Ok(Single { board, running })
     }
 
@@ -218,15 +218,13 @@ pub enum FirstVoters {
 }
 
 /// Formats the directories of a node, as `kafka-storage format` does. Returns what there is to say.
-pub fn format(properties: &Properties, cluster_id: &str, first: FirstVoters) -> Result<String, String> {
+pub fn format(properties: &Properties, cluster_id: &str, first: FirstVoters) -> Result<String, FormatError> {
     let config = &properties.config;
     if Uuid::parse(cluster_id).is_none() {
-        return Err(format!(
-            "Cluster ID string {cluster_id} does not appear to be a valid UUID: `highwater storage random-uuid` makes one"
-        ));
+        return Err(FormatError::InvalidClusterId(cluster_id.to_owned()));
     }
     if config.roles.controller && config.quorum.voters.is_empty() && first == FirstVoters::Unsaid {
-        return Err("Because controller.quorum.voters is not set on this controller, you must specify one of the following: --standalone or --no-initial-controllers.".to_owned());
+        return Err(FormatError::NoVoters);
     }
     let voters = match (first, config.controller_listener()) {
         (FirstVoters::Standalone, Some(listener)) => Some(VoterSet::new(vec![VoterNode {
@@ -234,19 +232,20 @@ pub fn format(properties: &Properties, cluster_id: &str, first: FirstVoters) -> 
             listeners: vec![(listener.name.as_str().into(), listener.endpoint.clone())],
             supported_kraft_versions: (0, 1),
         }])),
-        (FirstVoters::Standalone, None) => return Err("--standalone is for controllers".to_owned()),
+        (FirstVoters::Standalone, None) => return Err(FormatError::StandaloneBroker),
         _ => None,
     };
     crate::lock::check_distinct(Path::new("/"), config)?;
     let cluster = NewCluster { id: cluster_id.to_owned(), voters };
     let disk = FileDisk::new("/", Lasts::ForEver, Arc::default(), Arc::new(|| {}));
-    let mut disk = disk.map_err(|e| e.to_string())?;
+    let mut disk = disk.map_err(StorageError::Io)?;
     let formatted = Node::format(config, &cluster, seed(), Clock::default().now(), &StdCodecs, &mut disk);
-    if let Err(FormatError::AlreadyFormatted(dir)) = &formatted {
-        return Err(format!("Log directory /{dir} is already formatted."));
-    }
-    let durable = formatted.and_then(|tickets| disk.wait_for(&tickets).map_err(FormatError::from));
-    durable.map_err(|why| disk.take_complaints().pop().unwrap_or(why.to_string()))?;
+    let durable = match formatted {
+        Ok(tickets) => disk.wait_for(&tickets),
+        Err(node::FormatError::Disk(error)) => Err(error),
+        Err(node::FormatError::AlreadyFormatted(dir)) => return Err(FormatError::AlreadyFormatted(dir)),
+    };
+    durable.map_err(|error| StorageError::Write(disk.explain(error)))?;
     let mut dirs: Vec<&String> = config.log_dirs.iter().collect();
     dirs.extend(Some(&config.metadata.dir).filter(|dir| !config.log_dirs.contains(dir)));
     Ok(dirs.iter().map(|dir| format!("Formatted /{dir}\n")).collect())
@@ -261,7 +260,7 @@ pub fn random_id() -> String {
 mod tests {
     use super::*;
 
-    fn parse(listeners: &str, more: &[(&str, &str)]) -> Result<Properties, String> {
+    fn parse(listeners: &str, more: &[(&str, &str)]) -> Result<Properties, PropertiesError> {
         let own = [
             ("node.id", "1"),
             ("process.roles", "broker,controller"),
@@ -285,7 +284,7 @@ mod tests {
             ],
         )
         .unwrap();
-        assert_eq!(read.check_listeners(), Ok(()));
+        read.check_listeners().unwrap();
         assert!(read.warnings.is_empty(), "{:?}", read.warnings);
         let here = std::env::current_dir().unwrap();
         assert_eq!(format!("/{}", read.config.log_dirs[1]), here.join("data/b").to_str().unwrap());
@@ -294,7 +293,7 @@ mod tests {
     #[test]
     fn what_is_not_safe_or_not_there_yet_is_refused_before_any_socket_is_opened() {
         let open = parse("PLAINTEXT://192.0.2.1:9092,CONTROLLER://localhost:9093", &[]).unwrap();
-        assert!(open.check_listeners().unwrap_err().contains("--insecure-listen"));
+        assert!(open.check_listeners().unwrap_err().to_string().contains("--insecure-listen"));
         let secret = parse(
             "INSIDE://localhost:9092,CONTROLLER://localhost:9093",
             &[
@@ -302,8 +301,8 @@ mod tests {
                 ("inter.broker.listener.name", "INSIDE"),
             ],
         );
-        assert!(secret.unwrap_err().contains("INSIDE has the protocol SSL"));
+        assert!(secret.unwrap_err().to_string().contains("INSIDE has the protocol SSL"));
         let old = parse("PLAINTEXT://:9092,CONTROLLER://:9093", &[("zookeeper.connect", "x")]);
-        assert!(old.unwrap_err().contains("controllers keep the metadata"));
+        assert!(old.unwrap_err().to_string().contains("controllers keep the metadata"));
     }
 }

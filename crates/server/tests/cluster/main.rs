@@ -218,12 +218,12 @@ fn a_paused_broker_leaves_the_isr_and_comes_back() {
     let (producer, mut sent) = (run(producer(&cluster, 200)), SortedSet::new());
     acknowledged(&producer, 50, &mut sent);
     cluster.pause("broker-3").unwrap();
-    assert!(cluster.stop("broker-3").unwrap_err().contains("paused"));
+    assert!(cluster.stop("broker-3").unwrap_err().to_string().contains("paused"));
     acknowledged(&producer, 50, &mut sent);
     cluster.resume("broker-3").unwrap();
     acknowledged(&producer, 50, &mut sent);
     cluster.stop("broker-3").unwrap();
-    assert_eq!(cluster.stop("broker-3").unwrap_err(), "broker-3 does not run");
+    assert_eq!(cluster.stop("broker-3").unwrap_err().to_string(), "broker-3 does not run");
     finish(producer, &mut sent);
     let found = read_all(&cluster);
     assert!(sent.iter().all(|number| found.contains_key(number)));
@@ -345,7 +345,7 @@ fn a_directory_of_another_node_is_refused_and_left_as_it_is() {
     let before = names();
     assert!(before.contains(".kafka_cleanshutdown"), "{before:?}");
     let cluster = Cluster::up(ClusterSpec { dir: Some(dir.path().into()), ..Default::default() }).unwrap();
-    let why = cluster.wait_ready().unwrap_err();
+    let why = cluster.wait_ready().unwrap_err().to_string();
     let expected =
         format!("Stored node id 7 doesn't match previous node id 1 in {}/meta.properties", own.display());
     assert!(why.contains(&expected), "{why}");

@@ -1,0 +1,47 @@
+//! Why a command of `highwater ctl` fails, on both sides of the socket.
+
+use std::io;
+
+use super::VERBS;
+use crate::NodeError;
+
+const SLOW_USAGE: &str = "slow whom, and by how much? For example: slow broker-1 broker-2 200ms";
+
+/// Why a request to a running cluster failed.
+#[derive(Debug, thiserror::Error)]
+pub enum RequestError {
+    /// The directory of socket files cannot be used.
+    #[error(transparent)]
+    SocketDir(io::Error),
+    /// No cluster of this user has this first port.
+    #[error("no cluster of yours runs at port {0}: start one with `highwater up`")]
+    NoCluster(u16),
+    /// The connection broke.
+    #[error("the cluster went away before it answered: {0}")]
+    Connection(io::Error),
+    /// The connection was closed without a response.
+    #[error("the cluster went away before it answered")]
+    NoResponse,
+    /// The cluster refused the command with this message.
+    #[error("{0}")]
+    Refused(String),
+}
+
+/// Why a cluster refuses a command.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum CommandError {
+    #[error("nothing was asked")]
+    Empty,
+    #[error("{0:?} cannot be done, but {verbs}", verbs = VERBS.join(", "))]
+    UnknownVerb(String),
+    #[error("{0} whom? For example: {0} broker-1")]
+    NoNode(String),
+    #[error("cut whom? For example: cut broker-1 broker-2")]
+    CutUsage,
+    #[error("{SLOW_USAGE}")]
+    SlowUsage,
+    #[error("{0:?} is no time such as 200ms. {SLOW_USAGE}")]
+    InvalidDelay(String),
+    #[error(transparent)]
+    Node(#[from] NodeError),
+}

@@ -1,0 +1,140 @@
+//! Why a single node cannot be configured, formatted or started.
+
+use std::io;
+use std::path::PathBuf;
+
+use broker_core::config::{ConfigError, gone};
+use wire::drive::Endpoint;
+
+use super::LARGEST;
+use crate::{DirectoryError, StorageError};
+
+/// A [`PropertiesError`] with the file in which it was found.
+#[derive(Debug, thiserror::Error)]
+#[error("{}: {error}", path.display())]
+pub struct FileError {
+    /// The file as it was named.
+    pub path: PathBuf,
+    /// What is wrong with it.
+    pub error: PropertiesError,
+}
+
+/// Why a `server.properties` is refused.
+#[derive(Debug, thiserror::Error)]
+pub enum PropertiesError {
+    /// The file cannot be read.
+    #[error(transparent)]
+    Io(#[from] io::Error),
+    /// The file exceeds the size limit.
+    #[error("this is no properties file: it has more than {LARGEST} bytes")]
+    TooLarge,
+    /// The file is not in the format of Java properties.
+    #[error(transparent)]
+    Syntax(#[from] java_properties::PropertiesError),
+    /// A directory cannot be made absolute, for example because it is empty.
+    #[error("{setting}: {error}")]
+    Directory {
+        /// The setting that names it.
+        setting: String,
+        /// The operating system's error.
+        error: io::Error,
+    },
+    /// The absolute path of a directory is not UTF-8.
+    #[error("{setting}: {dir} is no text")]
+    DirectoryNotUtf8 {
+        /// The setting that names it.
+        setting: String,
+        /// The directory as it was given.
+        dir: String,
+    },
+    /// Kafka would refuse the settings.
+    #[error(transparent)]
+    Config(ConfigError),
+    /// A setting exists only in earlier versions of Kafka.
+    #[error("{error}: {hint}")]
+    Removed {
+        /// The error that names the setting.
+        error: ConfigError,
+        /// What has replaced it.
+        hint: &'static str,
+    },
+    /// A listener has a security protocol other than PLAINTEXT.
+    #[error("listeners: {listener} has the protocol {protocol}, and there is only PLAINTEXT yet")]
+    UnsupportedProtocol {
+        /// The listener's name.
+        listener: String,
+        /// Its protocol.
+        protocol: String,
+    },
+}
+
+impl From<ConfigError> for PropertiesError {
+    fn from(error: ConfigError) -> PropertiesError {
+        let hint = match &error {
+            ConfigError::Unknown { name, .. } => gone(name),
+            _ => None,
+        };
+        match hint {
+            Some(hint) => PropertiesError::Removed { error, hint },
+            None => PropertiesError::Config(error),
+        }
+    }
+}
+
+/// Why a single node does not start.
+#[derive(Debug, thiserror::Error)]
+pub enum StartError {
+    /// A listener is not on loopback, and that was not allowed.
+    #[error(
+        "listeners: others could reach {listener}://{endpoint}, and there is no security yet: use localhost, or add \
+         --insecure-listen"
+    )]
+    Exposed {
+        /// The listener's name.
+        listener: String,
+        /// Its address.
+        endpoint: Endpoint,
+    },
+    /// The metadata directory has no `meta.properties`.
+    #[error("{} is not formatted: `highwater storage format` does it", .0.display())]
+    NotFormatted(PathBuf),
+    /// A listener's port cannot be bound.
+    #[error("Socket server failed to bind to {endpoint}: {error}.")]
+    Bind {
+        /// The listener's address.
+        endpoint: Endpoint,
+        /// The operating system's error.
+        error: io::Error,
+    },
+    /// The node's thread could not be started.
+    #[error("cannot start a node: {0}")]
+    Thread(io::Error),
+}
+
+/// Why the directories of a single node were not formatted.
+#[derive(Debug, thiserror::Error)]
+pub enum FormatError {
+    /// The cluster id is not a UUID in Kafka's text form.
+    #[error(
+        "Cluster ID string {0} does not appear to be a valid UUID: `highwater storage random-uuid` makes one"
+    )]
+    InvalidClusterId(String),
+    /// Neither the configuration nor an option determines the first voters.
+    #[error(
+        "Because controller.quorum.voters is not set on this controller, you must specify one of the following: \
+         --standalone or --no-initial-controllers."
+    )]
+    NoVoters,
+    /// `--standalone` was given for a node without a controller listener.
+    #[error("--standalone is for controllers")]
+    StandaloneBroker,
+    /// A directory, given relative to the root, has been formatted before.
+    #[error("Log directory /{0} is already formatted.")]
+    AlreadyFormatted(String),
+    /// A directory is configured twice.
+    #[error(transparent)]
+    Directory(#[from] DirectoryError),
+    /// The files could not be written.
+    #[error(transparent)]
+    Storage(#[from] StorageError),
+}
