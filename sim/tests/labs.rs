@@ -44,7 +44,7 @@ fn assert_no_burst(scenario: &Scenario, report: &reports::RunReport) {
 fn course_exercises_expect_steady_traffic() {
     for scenario in all_of("course") {
         let has_rate = |step: &scenario::Step| match &step.verb {
-            scenario::Verb::Expect(expect) => expect.fields.iter().any(|(field, _)| field.ends_with("_rate")),
+            scenario::Verb::Expect(expect) => expect.any(scenario::ExpectField::is_rate),
             _ => false,
         };
         if scenario.steps.iter().any(has_rate) {

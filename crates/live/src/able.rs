@@ -2,7 +2,7 @@
 
 use sim::problem::Problem;
 use sim::scenario::{
-    BOOTSTRAP_SERVERS, ClientKind, Expect, Heal, LinkSettings, Scenario, Step, Subject, Verb,
+    BOOTSTRAP_SERVERS, ClientKind, Expect, ExpectField, Heal, LinkSettings, Scenario, Step, Subject, Verb,
 };
 
 /// What a scenario wants and cannot have: a word of the file with the line from which it is looked for, and why.
@@ -89,13 +89,15 @@ fn of_step(step: &Step, kafka: bool) -> Option<Unable> {
 fn of_expect(expect: &Expect, line: usize, kafka: bool) -> Option<Unable> {
     let group = matches!(expect.on, Subject::Group(_));
     expect.fields.iter().find_map(|(field, _)| {
-        let why = match field.as_str() {
-            "log_end" => "only replicas know where a log ends, clients see its high_watermark",
-            "rebalances" if group => "a real coordinator does not tell how often its group was rebalanced",
-            "event" if kafka => "Apache Kafka's nodes do not tell their events",
+        let why = match field {
+            ExpectField::LogEnd => "only replicas know where a log ends, clients see its high_watermark",
+            ExpectField::Rebalances if group => {
+                "a real coordinator does not tell how often its group was rebalanced"
+            }
+            ExpectField::Event if kafka => "Apache Kafka's nodes do not tell their events",
             _ => return None,
         };
-        Some(Unable::new(line, field, why))
+        Some(Unable::new(line, field.key(), why))
     })
 }
 

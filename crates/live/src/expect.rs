@@ -7,7 +7,7 @@ use sim::runner::evaluate;
 use sim::runner::expectation::{expectation_text, not_met};
 use sim::runner::play::{Player, Stop};
 use sim::runner::{build, narrator};
-use sim::scenario::{Expect, Step, Subject};
+use sim::scenario::{Expect, ExpectField, Step, Subject};
 use sim::world::{Happened, Make, ProcId, What};
 use wire::sorted::{SortedMap, SortedSet};
 
@@ -63,17 +63,16 @@ impl Live {
 
     /// Whether an expectation holds now; `Ok` and `Err` carry what was found.
     pub(crate) fn holds(&mut self, expect: &Expect) -> Result<String, String> {
-        let of = |names: &[&str]| expect.fields.iter().any(|(name, _)| names.contains(&name.as_str()));
         let wanted = match &expect.on {
             Subject::Client(_) | Subject::Violation(_) => None,
-            Subject::Group(name) => Some((of(&["lag"]), vec![name.clone()])),
-            _ => Some((of(&["high_watermark"]), Vec::new())),
+            Subject::Group(name) => Some((expect.has(ExpectField::Lag), vec![name.clone()])),
+            _ => Some((expect.has(ExpectField::HighWatermark), Vec::new())),
         };
         if let Some((ends, groups)) = wanted {
             let ends = ends.then(|| self.alive());
             self.survey(&Wanted { ends, groups, quorum: matches!(expect.on, Subject::Quorum) });
         }
-        if !of(&["lost", "duplicated", "missed"]) && !matches!(expect.on, Subject::Violation(_)) {
+        if !expect.any(ExpectField::needs_logs) && !matches!(expect.on, Subject::Violation(_)) {
             let look = Look { live: self, player: &self.player, content: &Content::new() };
             return evaluate::holds(expect, &look);
         }

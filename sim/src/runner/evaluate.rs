@@ -4,7 +4,7 @@ use broker_core::event::PartitionState;
 use wire::sorted::{SortedMap, SortedSet};
 
 use super::stats::ClientStats;
-use crate::scenario::{Duration, Expect, Subject, Want, Who};
+use crate::scenario::{Duration, Expect, ExpectField, Subject, Want, Who};
 
 /// What an expectation may look at.
 pub trait View {
@@ -135,7 +135,7 @@ fn on_partition(expect: &Expect, view: &dyn View, topic: &str, partition: i32) -
         .partition(topic, partition)
         .ok_or_else(|| format!("there is no partition {topic}-{partition}"))?;
     let mut found = Vec::new();
-    for (field, want) in &expect.fields {
+    for &(field, ref want) in &expect.fields {
         let (text, ok) = partition_field(field, want, view, topic, partition, &state)?;
         if !ok {
             return Err(text);
@@ -146,7 +146,7 @@ fn on_partition(expect: &Expect, view: &dyn View, topic: &str, partition: i32) -
 }
 
 fn partition_field(
-    field: &str,
+    field: ExpectField,
     want: &Want,
     view: &dyn View,
     topic: &str,
@@ -155,39 +155,43 @@ fn partition_field(
 ) -> Result<(String, bool), String> {
     let log = || view.leader_log(topic, partition);
     Ok(match field {
-        "leader" => {
+        ExpectField::Leader => {
             let text =
                 if state.leader < 0 { "leader none".to_owned() } else { format!("leader {}", state.leader) };
             (text, one_of(want, state.leader, view)?)
         }
-        "isr" => (format!("ISR [{}]", join(state.isr.iter())), set(want, &state.isr, view)?),
-        "elr" => (format!("ELR [{}]", join(state.elr.iter())), set(want, &state.elr, view)?),
-        "isr_size" => (format!("ISR [{}]", join(state.isr.iter())), number(want, state.isr.len() as f64)),
-        "replicas" => {
+        ExpectField::Isr => (format!("ISR [{}]", join(state.isr.iter())), set(want, &state.isr, view)?),
+        ExpectField::Elr => (format!("ELR [{}]", join(state.elr.iter())), set(want, &state.elr, view)?),
+        ExpectField::IsrSize => {
+            (format!("ISR [{}]", join(state.isr.iter())), number(want, state.isr.len() as f64))
+        }
+        ExpectField::Replicas => {
             (format!("replicas [{}]", join(state.replicas.iter())), ordered(want, &state.replicas, view)?)
         }
-        "leader_epoch" => {
+        ExpectField::LeaderEpoch => {
             (format!("leader epoch {}", state.leader_epoch), number(want, f64::from(state.leader_epoch)))
         }
-        "log_end" | "high_watermark" => match log() {
+        ExpectField::LogEnd | ExpectField::HighWatermark => match log() {
             None => ("the leader does not run".to_owned(), false),
-            Some((end, _)) if field == "log_end" => (format!("log end {end}"), number(want, end as f64)),
+            Some((end, _)) if field == ExpectField::LogEnd => {
+                (format!("log end {end}"), number(want, end as f64))
+            }
             Some((_, high)) => (format!("high watermark {high}"), number(want, high as f64)),
         },
-        "same_log" => match view.same_log(topic, partition) {
+        ExpectField::SameLog => match view.same_log(topic, partition) {
             None => ("a member of the ISR cannot be looked at".to_owned(), false),
             Some(same) => (if same { "equal logs" } else { "logs differ" }.to_owned(), truth(want, same)),
         },
-        other => unreachable!("{other} is checked when the scenario is read"),
+        other => unreachable!("the parser accepts {other} only for other subjects"),
     })
 }
 
 fn on_client(expect: &Expect, view: &dyn View, name: &str) -> Result<String, String> {
     let absent = || format!("{name} has not started");
     let mut found = Vec::new();
-    for (field, want) in &expect.fields {
-        let (text, ok) = match field.as_str() {
-            "printed" => printed(want, &view.printed(name).ok_or_else(absent)?),
+    for &(field, ref want) in &expect.fields {
+        let (text, ok) = match field {
+            ExpectField::Printed => printed(want, &view.printed(name).ok_or_else(absent)?),
             _ => client_field(field, want, view, view.client(name).ok_or_else(absent)?),
         };
         if !ok {
@@ -215,10 +219,10 @@ fn printed(want: &Want, all: &str) -> (String, bool) {
 fn on_group(expect: &Expect, view: &dyn View, name: &str) -> Result<String, String> {
     let group = view.group_for(name, expect)?;
     let mut found = Vec::new();
-    for (field, want) in &expect.fields {
-        let (text, ok) = match field.as_str() {
-            "missed" => counted(field, want, view.missed(name)),
-            "lag" => counted(field, want, group.lag),
+    for &(field, ref want) in &expect.fields {
+        let (text, ok) = match field {
+            ExpectField::Missed => counted(field, want, view.missed(name)),
+            ExpectField::Lag => counted(field, want, group.lag),
             _ => group_field(field, want, &group),
         };
         if !ok {
@@ -231,7 +235,7 @@ fn on_group(expect: &Expect, view: &dyn View, name: &str) -> Result<String, Stri
 
 /// A count that only leaders can tell.
 fn counted<T: std::fmt::Display + Copy + TryInto<i64>>(
-    field: &str,
+    field: ExpectField,
     want: &Want,
     found: Option<T>,
 ) -> (String, bool) {
@@ -241,16 +245,16 @@ fn counted<T: std::fmt::Display + Copy + TryInto<i64>>(
     }
 }
 
-fn group_field(field: &str, want: &Want, group: &GroupState) -> (String, bool) {
+fn group_field(field: ExpectField, want: &Want, group: &GroupState) -> (String, bool) {
     let count = |n: u64| (format!("{field} {n}"), number(want, n as f64));
     match field {
-        "state" => word(want, &group.state, "state"),
-        "members" => count(group.members as u64),
-        "rebalances" => count(group.rebalances.max(0) as u64),
-        "processed" => count(group.processed),
-        "reprocessed" => count(group.reprocessed),
-        "committed" => match want {
-            Want::Each(each, _) => {
+        ExpectField::State => word(want, &group.state, "state"),
+        ExpectField::Members => count(group.members as u64),
+        ExpectField::Rebalances => count(group.rebalances.max(0) as u64),
+        ExpectField::Processed => count(group.processed),
+        ExpectField::Reprocessed => count(group.reprocessed),
+        ExpectField::Committed => match want {
+            Want::Each(each) => {
                 let text = join(group.committed.iter().map(|(p, o)| format!("{p} {o}")));
                 let holds = |(partition, want): (&String, &Want)| {
                     group.committed.get(partition).is_some_and(|offset| number(want, *offset as f64))
@@ -262,11 +266,11 @@ fn group_field(field: &str, want: &Want, group: &GroupState) -> (String, bool) {
                 (format!("committed {sum}"), number(want, sum as f64))
             }
         },
-        "assigned" => {
+        ExpectField::Assigned => {
             let of = |(member, all): (&String, &Vec<String>)| format!("{member}: [{}]", join(all.iter()));
             (format!("assigned {}", join(group.assigned.iter().map(of))), assigned(want, &group.assigned))
         }
-        other => unreachable!("{other} is checked when the scenario is read"),
+        other => unreachable!("the parser accepts {other} only for other subjects"),
     }
 }
 
@@ -280,34 +284,33 @@ fn assigned(want: &Want, found: &SortedMap<String, Vec<String>>) -> bool {
     }
 }
 
-fn client_field(field: &str, want: &Want, view: &dyn View, stats: &ClientStats) -> (String, bool) {
+fn client_field(field: ExpectField, want: &Want, view: &dyn View, stats: &ClientStats) -> (String, bool) {
     let count = |n: u64| (format!("{field} {n}"), number(want, n as f64));
     match field {
-        "sent" => count(stats.sent),
-        "acked" => count(stats.acked),
-        "failed" => count(stats.failed),
-        "indefinite" => count(stats.indefinite),
-        "received" => count(stats.received),
-        "processed" => count(stats.processed),
-        "lost" => count(stats.lost),
-        "duplicated" => count(stats.duplicated),
-        "committed" => count(stats.committed),
-        "aborted" => count(stats.aborted),
-        "acked_rate" => rate(field, want, view, |over| stats.acked_rate(view.now(), over)),
-        "received_rate" => rate(field, want, view, |over| stats.received_rate(view.now(), over)),
-        "latency" => latency(want, view, stats),
-        "last_error" => word(want, stats.last_error.unwrap_or("none"), "last error"),
-        other => unreachable!("{other} is checked when the scenario is read"),
+        ExpectField::Sent => count(stats.sent),
+        ExpectField::Acked => count(stats.acked),
+        ExpectField::Failed => count(stats.failed),
+        ExpectField::Indefinite => count(stats.indefinite),
+        ExpectField::Received => count(stats.received),
+        ExpectField::Processed => count(stats.processed),
+        ExpectField::Lost => count(stats.lost),
+        ExpectField::Duplicated => count(stats.duplicated),
+        ExpectField::Committed => count(stats.committed),
+        ExpectField::Aborted => count(stats.aborted),
+        ExpectField::AckedRate => rate(field, want, view, |over| stats.acked_rate(view.now(), over)),
+        ExpectField::ReceivedRate => rate(field, want, view, |over| stats.received_rate(view.now(), over)),
+        ExpectField::Latency => latency(want, view, stats),
+        ExpectField::LastError => word(want, stats.last_error.unwrap_or("none"), "last error"),
+        other => unreachable!("the parser accepts {other} only for other subjects"),
     }
 }
 
 /// A rate over a window that must not reach back behind the last change.
-fn rate(field: &str, want: &Want, view: &dyn View, measure: impl Fn(u64) -> f64) -> (String, bool) {
+fn rate(field: ExpectField, want: &Want, view: &dyn View, measure: impl Fn(u64) -> f64) -> (String, bool) {
     let (inner, negated) = match want {
         Want::Not(inner) => (&**inner, true),
         other => (other, false),
     };
-    let field = field.replace('_', " ");
     let Want::Rate { at_least, at_most, over } = inner else {
         return (format!("{field} needs bounds"), false);
     };
@@ -325,19 +328,16 @@ fn rate(field: &str, want: &Want, view: &dyn View, measure: impl Fn(u64) -> f64)
 }
 
 fn latency(want: &Want, view: &dyn View, stats: &ClientStats) -> (String, bool) {
-    let Want::Each(each, over) = want else { return ("latency needs p50, p99 or max".to_owned(), false) };
+    let Want::Quantiles(each, over) = want else {
+        return ("latency needs p50, p99 or max".to_owned(), false);
+    };
     let window = over.map(|over| (view.now(), over.0));
     let mut found = Vec::new();
     let mut holds = true;
-    for (name, want) in each {
-        let quantile = match name.as_str() {
-            "p50" => 0.5,
-            "p99" => 0.99,
-            _ => 1.0,
-        };
-        match stats.quantile_ms(quantile, window) {
+    for (quantile, want) in each {
+        match stats.quantile_ms(quantile.fraction(), window) {
             Some(ms) => {
-                found.push(format!("{name} {ms:.1} ms"));
+                found.push(format!("{} {ms:.1} ms", quantile.key()));
                 holds &= number(want, ms);
             }
             None => {
@@ -352,14 +352,14 @@ fn latency(want: &Want, view: &dyn View, stats: &ClientStats) -> (String, bool) 
 fn on_quorum(expect: &Expect, view: &dyn View) -> Result<String, String> {
     let quorum = view.quorum();
     let mut found = Vec::new();
-    for (field, want) in &expect.fields {
-        let (text, ok) = match field.as_str() {
-            "leader" => {
+    for &(field, ref want) in &expect.fields {
+        let (text, ok) = match field {
+            ExpectField::Leader => {
                 let leader = quorum.leader.map_or("none".to_owned(), |l| l.to_string());
                 (format!("leader {leader}"), one_of(want, quorum.leader.unwrap_or(-1), view)?)
             }
-            "epoch" => (format!("epoch {}", quorum.epoch), number(want, f64::from(quorum.epoch))),
-            "voters" => {
+            ExpectField::Epoch => (format!("epoch {}", quorum.epoch), number(want, f64::from(quorum.epoch))),
+            ExpectField::Voters => {
                 (format!("voters [{}]", join(quorum.voters.iter())), set(want, &quorum.voters, view)?)
             }
             _ => match quorum.lag {
@@ -378,17 +378,17 @@ fn on_quorum(expect: &Expect, view: &dyn View) -> Result<String, String> {
 fn on_node(expect: &Expect, view: &dyn View, who: &Who) -> Result<String, String> {
     let mut found = Vec::new();
     for name in view.resolve_names(who)? {
-        let field = |key: &str| expect.fields.iter().find(|(f, _)| f == key).map(|(_, want)| want);
-        if let Some(want) = field("state") {
+        if let Some(want) = expect.get(ExpectField::State) {
             let (text, ok) = word(want, &view.node_state(&name), &name);
             if !ok {
                 return Err(text);
             }
             found.push(text);
         }
-        if let Some(want) = field("event") {
-            let partition =
-                field("partition").and_then(|p| if let Want::Word(p) = p { Some(p.as_str()) } else { None });
+        if let Some(want) = expect.get(ExpectField::Event) {
+            let partition = expect
+                .get(ExpectField::Partition)
+                .and_then(|p| if let Want::Word(p) = p { Some(p.as_str()) } else { None });
             let events = view.node_events(&name);
             let seen = |event: &str| {
                 events.iter().any(|(e, p)| e == event && (partition.is_none() || p.as_deref() == partition))

@@ -3,7 +3,7 @@
 use super::evaluate::{self, View};
 use super::play::{Player, Stop};
 use super::view::Look;
-use crate::scenario::{Expect, Step, Subject, Want, Who};
+use crate::scenario::{Expect, ExpectField, Step, Subject, Want, Who};
 use crate::world::{SimTime, Stage, World};
 use reports::StepReport;
 
@@ -123,9 +123,6 @@ pub(super) enum Clock {
     Windows,
 }
 
-/// The fields of an expectation on partitions that come from the metadata.
-const METADATA_FIELDS: [&str; 6] = ["leader", "leader_epoch", "replicas", "isr", "isr_size", "elr"];
-
 /// Looks at an expectation again and again.
 struct Eye<'a> {
     expect: &'a Expect,
@@ -146,20 +143,14 @@ struct Eye<'a> {
 
 impl<'a> Eye<'a> {
     fn on(expect: &'a Expect) -> Eye<'a> {
-        let client = matches!(expect.on, Subject::Client(_));
-        let from_logs = |field: &str| match field {
-            "lost" | "duplicated" => client,
-            "missed" => true,
-            _ => false,
-        };
         let (slow, quick): (Vec<_>, Vec<_>) =
-            expect.fields.iter().cloned().partition(|(field, _)| from_logs(field));
+            expect.fields.iter().cloned().partition(|(field, _)| field.needs_logs());
         Eye {
             expect,
             glance: (!quick.is_empty()).then(|| Expect { fields: quick, ..expect.clone() }),
             reads: !slow.is_empty() || matches!(expect.on, Subject::Violation(_)),
             metadata_only: matches!(expect.on, Subject::Topic(_) | Subject::Partition(..))
-                && expect.fields.iter().all(|(field, _)| METADATA_FIELDS.contains(&field.as_str())),
+                && expect.fields.iter().all(|(field, _)| field.is_metadata()),
             version: None,
             found: Err(String::new()),
             told: None,
@@ -168,11 +159,9 @@ impl<'a> Eye<'a> {
     }
 
     fn clock(&self) -> Clock {
-        let has =
-            |names: &[&str]| self.expect.fields.iter().any(|(field, _)| names.contains(&field.as_str()));
-        if has(&["acked_rate", "received_rate", "latency"]) {
+        if self.expect.any(ExpectField::is_windowed) {
             Clock::Windows
-        } else if has(&["processed", "reprocessed", "missed"]) {
+        } else if self.expect.any(ExpectField::counts_processing) {
             Clock::Processing
         } else {
             Clock::Events
@@ -236,63 +225,5 @@ pub(super) fn next_look(clock: Clock, player: &Player, now: SimTime) -> Option<S
 
 /// An expectation in words.
 pub fn expectation_text(expect: &Expect) -> String {
-    use crate::scenario::Subject;
-    let on = match &expect.on {
-        Subject::Partition(t, p) => format!("{t}-{p}"),
-        Subject::Topic(t) => t.clone(),
-        Subject::Client(c) => c.clone(),
-        Subject::Group(g) => format!("group {g}"),
-        Subject::Quorum => "the quorum".to_owned(),
-        Subject::Node(who) => who.to_string(),
-        Subject::Violation(want) => format!("violation {}", want_text(want)),
-    };
-    let fields: Vec<String> = expect
-        .fields
-        .iter()
-        .map(|(name, want)| match want {
-            Want::Truth(true) => field_text(name),
-            Want::Truth(false) => format!("not {}", field_text(name)),
-            _ => format!("{} {}", field_text(name), want_text(want)),
-        })
-        .collect();
-    let held = expect.holds_for.map_or(String::new(), |d| format!(", for {d}"));
-    format!("expect {on}: {}{held}", fields.join(", ")).replace(": ,", ",").trim_end_matches(": ").to_owned()
-}
-
-/// A field as Kafka's engineers write it.
-fn field_text(name: &str) -> String {
-    match name {
-        "isr" | "elr" => name.to_uppercase(),
-        "isr_size" => "ISR size".to_owned(),
-        other => other.replace('_', " "),
-    }
-}
-
-fn range_text<N: std::fmt::Display>(low: Option<N>, high: Option<N>) -> String {
-    match (low, high) {
-        (Some(low), Some(high)) => format!("{low} to {high}"),
-        (Some(low), None) => format!("at least {low}"),
-        (None, Some(high)) => format!("at most {high}"),
-        (None, None) => "any".to_owned(),
-    }
-}
-
-fn want_text(want: &Want) -> String {
-    let names = |all: &[Who]| all.iter().map(Who::to_string).collect::<Vec<_>>().join(", ");
-    match want {
-        Want::Number(n) => format!("{n}"),
-        Want::Between(low, high) => range_text(*low, *high),
-        Want::Rate { at_least, at_most, .. } => format!("{}/s", range_text(*at_least, *at_most)),
-        Want::Word(w) => w.clone(),
-        Want::Truth(t) => t.to_string(),
-        Want::Id(who) => who.to_string(),
-        Want::AnyOf(all) => format!("one of {}", names(all)),
-        Want::Set(all) | Want::Ordered(all) => format!("[{}]", names(all)),
-        Want::HasLacks(has, lacks) => format!("with [{}], without [{}]", names(has), names(lacks)),
-        Want::Each(each, _) => {
-            each.iter().map(|(k, w)| format!("{k} {}", want_text(w))).collect::<Vec<_>>().join(", ")
-        }
-        Want::Lists(lists) => format!("{lists:?}"),
-        Want::Not(inner) => format!("not {}", want_text(inner)),
-    }
+    format!("expect {expect}")
 }

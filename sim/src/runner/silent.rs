@@ -9,7 +9,7 @@ use super::liveness;
 use super::play::Player;
 use super::stats::ClientStats;
 use super::view::Look;
-use crate::scenario::{Client, ClientKind, Expect, Step, Subject, Verb, Want};
+use crate::scenario::{Client, ClientKind, Expect, ExpectField, Step, Subject, Verb, Want};
 use crate::world::World;
 
 impl Player {
@@ -133,32 +133,36 @@ fn allows_nothing(expect: &Expect, client: &Client) -> bool {
     };
     match &expect.on {
         Subject::Client(name) if *name == client.name || client.processes().contains(name) => {
-            expect.fields.iter().any(|(field, want)| client_allows(field, want))
+            expect.fields.iter().any(|(field, want)| client_allows(*field, want))
         }
         Subject::Group(name) if of_group == Some(name) => {
-            expect.fields.iter().any(|(field, want)| group_allows(field, want))
+            expect.fields.iter().any(|(field, want)| group_allows(*field, want))
         }
         _ => false,
     }
 }
 
-fn client_allows(field: &str, want: &Want) -> bool {
+fn client_allows(field: ExpectField, want: &Want) -> bool {
     match field {
-        "sent" | "acked" | "received" | "processed" | "committed" => number(want, 0.0),
-        "failed" | "indefinite" | "aborted" => !number(want, 0.0),
-        "acked_rate" | "received_rate" => {
+        ExpectField::Sent
+        | ExpectField::Acked
+        | ExpectField::Received
+        | ExpectField::Processed
+        | ExpectField::Committed => number(want, 0.0),
+        ExpectField::Failed | ExpectField::Indefinite | ExpectField::Aborted => !number(want, 0.0),
+        ExpectField::AckedRate | ExpectField::ReceivedRate => {
             matches!(want, Want::Rate { at_least, .. } if at_least.is_none_or(|low| low <= 0.0))
         }
-        "last_error" => !word(want, "none", "").1,
+        ExpectField::LastError => !word(want, "none", "").1,
         _ => false,
     }
 }
 
-fn group_allows(field: &str, want: &Want) -> bool {
+fn group_allows(field: ExpectField, want: &Want) -> bool {
     match field {
-        "members" | "processed" | "committed" => number(want, 0.0),
-        "lag" => !number(want, 0.0),
-        "state" => ["Empty", "Dead"].iter().any(|state| word(want, state, "").1),
+        ExpectField::Members | ExpectField::Processed | ExpectField::Committed => number(want, 0.0),
+        ExpectField::Lag => !number(want, 0.0),
+        ExpectField::State => ["Empty", "Dead"].iter().any(|state| word(want, state, "").1),
         _ => false,
     }
 }

@@ -10,7 +10,7 @@ use super::evaluate::{GroupState, QuorumView, View};
 use super::logs::Content;
 use super::play::Player;
 use super::stats::ClientStats;
-use crate::scenario::{Client, ClientKind, Expect, Scenario, Who};
+use crate::scenario::{Client, ClientKind, Expect, ExpectField, Scenario, Who};
 use crate::world::{ProcState, World};
 
 /// A look at a run between two steps of the world.
@@ -161,7 +161,7 @@ impl View for Look<'_> {
     }
 
     fn group_for(&self, name: &str, expect: &Expect) -> Result<GroupState, String> {
-        self.group_with(name, &|wanted| expect.fields.iter().any(|(field, _)| field == wanted))
+        self.group_with(name, &|wanted| expect.has(wanted))
     }
 
     fn missed(&self, group: &str) -> Option<u64> {
@@ -248,7 +248,7 @@ impl Look<'_> {
     }
 
     /// A group; of the fields that take long, only those that are wanted.
-    fn group_with(&self, name: &str, wanted: &dyn Fn(&str) -> bool) -> Result<GroupState, String> {
+    fn group_with(&self, name: &str, wanted: &dyn Fn(ExpectField) -> bool) -> Result<GroupState, String> {
         let known = self.coordinated(name).ok_or_else(|| format!("group {name}: no coordinator runs now"))?;
         let mut group = GroupState {
             state: known.state.to_owned(),
@@ -256,15 +256,15 @@ impl Look<'_> {
             rebalances: known.generation,
             ..GroupState::default()
         };
-        for member in known.members.iter().filter(|_| wanted("assigned")) {
+        for member in known.members.iter().filter(|_| wanted(ExpectField::Assigned)) {
             let partitions = group.assigned.entry(member.client_id.to_string()).or_default();
             partitions.extend(member.partitions.iter().map(ToString::to_string));
             partitions.sort();
         }
-        if wanted("committed") {
+        if wanted(ExpectField::Committed) {
             group.committed = known.committed.iter().map(|(at, offset)| (at.to_string(), *offset)).collect();
         }
-        if wanted("lag") {
+        if wanted(ExpectField::Lag) {
             group.lag = self.lag(name, &known.committed);
         }
         if let Some(done) = self.player.observer.processing.of_group(name) {

@@ -14,7 +14,7 @@ pub use chaos::{Chaos, ChaosKind, Keep};
 pub use clock::Clock;
 pub use command::{Command, Pattern, Typed, tools};
 pub use disks::{DiskFault, Restore, Snapshot, Source};
-pub use expect::{Expect, Subject, Want};
+pub use expect::{Expect, ExpectField, Quantile, Subject, Want};
 pub use network::{Cut, Heal, Link, NamesFault};
 pub use repeat::Repeat;
 

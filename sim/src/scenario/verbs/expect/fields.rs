@@ -1,5 +1,6 @@
 //! What an expectation may say.
 
+use super::{ExpectField, Subject};
 use crate::scenario::names::{REFERENCE, WHO};
 use crate::scenario::shape::{Object, Shape, opt, req};
 
@@ -97,50 +98,35 @@ pub(super) const SUBJECTS: [&str; 7] =
     ["partition", "topic", "client", "group", "quorum", "node", "violation"];
 
 /// The fields that an expectation on a subject takes.
-pub(super) fn expectation_fields(subject: &str) -> &'static [&'static str] {
+pub(super) fn expectation_fields(subject: &Subject) -> &'static [ExpectField] {
+    use ExpectField::*;
     match subject {
-        "partition" | "topic" => &[
-            "leader",
-            "isr",
-            "isr_size",
-            "elr",
-            "replicas",
-            "leader_epoch",
-            "log_end",
-            "high_watermark",
-            "same_log",
+        Subject::Partition(..) | Subject::Topic(_) => {
+            &[Leader, Isr, IsrSize, Elr, Replicas, LeaderEpoch, LogEnd, HighWatermark, SameLog]
+        }
+        Subject::Client(_) => &[
+            Sent,
+            Acked,
+            Failed,
+            Indefinite,
+            Received,
+            Lost,
+            Duplicated,
+            Processed,
+            Committed,
+            Aborted,
+            AckedRate,
+            ReceivedRate,
+            Latency,
+            LastError,
+            Printed,
         ],
-        "client" => &[
-            "sent",
-            "acked",
-            "failed",
-            "indefinite",
-            "received",
-            "lost",
-            "duplicated",
-            "processed",
-            "committed",
-            "aborted",
-            "acked_rate",
-            "received_rate",
-            "latency",
-            "last_error",
-            "printed",
-        ],
-        "group" => &[
-            "state",
-            "members",
-            "assigned",
-            "lag",
-            "committed",
-            "rebalances",
-            "processed",
-            "reprocessed",
-            "missed",
-        ],
-        "quorum" => &["leader", "epoch", "voters", "lag"],
-        "node" => &["state", "event", "partition"],
-        _ => &[],
+        Subject::Group(_) => {
+            &[State, Members, Assigned, Lag, Committed, Rebalances, Processed, Reprocessed, Missed]
+        }
+        Subject::Quorum => &[Leader, Epoch, Voters, Lag],
+        Subject::Node(_) => &[State, Event, Partition],
+        Subject::Violation(_) => &[],
     }
 }
 

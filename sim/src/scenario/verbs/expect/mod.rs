@@ -1,6 +1,8 @@
 //! Expectations: a subject, and what its fields must be.
 
+mod field;
 mod fields;
+mod text;
 
 use std::ops::Range;
 
@@ -15,6 +17,7 @@ use crate::scenario::shape::{Field, Shape, opt};
 use crate::scenario::tree::{Entry, Kind, Tree};
 use crate::scenario::values::partition_of;
 use crate::scenario::{Duration, Step, Verb, Who, read, units};
+pub use field::{ExpectField, Quantile};
 pub(in crate::scenario) use fields::EXPECT as EXPECT_SHAPE;
 use fields::{SUBJECTS, expectation_fields};
 
@@ -40,11 +43,28 @@ pub struct Expect {
     /// What it is about.
     pub on: Subject,
     /// The fields, in the order of the file.
-    pub fields: Vec<(String, Want)>,
+    pub fields: Vec<(ExpectField, Want)>,
     /// Becomes true within this time.
     pub within: Option<Duration>,
     /// Then holds for this time.
     pub holds_for: Option<Duration>,
+}
+
+impl Expect {
+    /// Returns the condition on a field, if there is one.
+    pub fn get(&self, field: ExpectField) -> Option<&Want> {
+        self.fields.iter().find(|(known, _)| *known == field).map(|(_, want)| want)
+    }
+
+    /// Returns true if there is a condition on this field.
+    pub fn has(&self, field: ExpectField) -> bool {
+        self.get(field).is_some()
+    }
+
+    /// Returns true if any field has a property, such as [`ExpectField::needs_logs`].
+    pub fn any(&self, property: fn(ExpectField) -> bool) -> bool {
+        self.fields.iter().any(|(field, _)| property(*field))
+    }
 }
 
 /// What an expectation is about.
@@ -96,8 +116,10 @@ pub enum Want {
     Ordered(Vec<Who>),
     /// All of the first, none of the second.
     HasLacks(Vec<Who>, Vec<Who>),
-    /// Numbers by key: quantiles, offsets by partition; and a window for quantiles.
-    Each(SortedMap<String, Want>, Option<Duration>),
+    /// Offsets by partition.
+    Each(SortedMap<String, Want>),
+    /// Latencies in milliseconds, over a window that ends now or else over the whole run.
+    Quantiles(Vec<(Quantile, Want)>, Option<Duration>),
     /// Lists of partitions by member.
     Lists(SortedMap<String, Vec<String>>),
     /// Anything but this.
@@ -128,22 +150,22 @@ pub(in crate::scenario) fn expect(
     names: &mut Names<'_>,
 ) -> Result<Expect, Problem> {
     let subject = subject_of(tree)?;
-    let known = expectation_fields(&subject.key);
     let on = read_subject(subject, names)?;
+    let allowed = expectation_fields(&on);
+    let known: Vec<&str> = allowed.iter().map(|field| field.key()).collect();
     let mut fields = Vec::new();
     for entry in tree.entries().iter().filter(|e| e.key != subject.key) {
-        if !known.contains(&entry.key.as_str()) {
+        let Some(&field) = allowed.iter().find(|field| field.key() == entry.key) else {
             let problem = Problem::new(
                 entry.key_span.clone(),
                 format!("\"{}\" is not a field of a {}", entry.key, subject.key),
             );
-            return Err(match suggestion(&entry.key, known) {
+            return Err(match suggestion(&entry.key, &known) {
                 Some(help) => problem.help(help),
                 None => problem,
             });
-        }
-        let want = want(&entry.key, &subject.key, &entry.value, names)?;
-        fields.push((entry.key.clone(), want));
+        };
+        fields.push((field, want(field, &on, &entry.value, names)?));
     }
     if fields.is_empty() && !matches!(on, Subject::Violation(_)) {
         return Err(Problem::new(
@@ -186,9 +208,13 @@ pub(in crate::scenario) fn windows(steps: &[Step], trees: &[Tree], since: &mut u
     Ok(())
 }
 
+fn rate_entries(expect: &Tree) -> impl Iterator<Item = &Entry> {
+    let keys = [ExpectField::AckedRate, ExpectField::ReceivedRate].map(ExpectField::key);
+    expect.entries().iter().filter(move |entry| keys.contains(&entry.key.as_str()))
+}
+
 fn fits(expect: &Tree, since: u64) -> Result<(), Problem> {
-    let rates = expect.entries().iter().filter(|e| ["acked_rate", "received_rate"].contains(&e.key.as_str()));
-    for entry in rates {
+    for entry in rate_entries(expect) {
         let Some(over) = negated(&entry.value).unwrap_or(&entry.value).field("over") else { continue };
         let window = read::duration(over)?;
         if window.0 > since {
@@ -206,8 +232,7 @@ fn fits(expect: &Tree, since: u64) -> Result<(), Problem> {
 
 /// Refuses rates at the end, when clients have stopped.
 pub(in crate::scenario) fn no_rates(expect: &Tree) -> Result<(), Problem> {
-    let rate = expect.entries().iter().find(|e| ["acked_rate", "received_rate"].contains(&e.key.as_str()));
-    rate.map_or(Ok(()), |entry| {
+    rate_entries(expect).next().map_or(Ok(()), |entry| {
         let text = format!("{} cannot be measured at the end: all clients have stopped", entry.key);
         Err(Problem::new(entry.key_span.clone(), text).help("move the expectation to the steps"))
     })
@@ -280,16 +305,16 @@ fn read_subject(entry: &Entry, names: &mut Names<'_>) -> Result<Subject, Problem
 }
 
 /// What a field must be: by the field's kind.
-fn want(field: &str, subject: &str, tree: &Tree, names: &mut Names<'_>) -> Result<Want, Problem> {
+fn want(field: ExpectField, subject: &Subject, tree: &Tree, names: &mut Names<'_>) -> Result<Want, Problem> {
     if let Some(inner) = negated(tree) {
         return Ok(Want::Not(Box::new(want(field, subject, inner, names)?)));
     }
     match field {
-        "leader" if subject != "quorum" => leader(tree, names),
-        "isr" | "elr" | "voters" => set(tree, names),
-        "replicas" => Ok(Want::Ordered(ids(tree, names)?)),
-        "same_log" => tree.boolean().map(Want::Truth).ok_or_else(|| wrong(tree, "true or false")),
-        "state" if subject == "node" => {
+        ExpectField::Leader if *subject != Subject::Quorum => leader(tree, names),
+        ExpectField::Isr | ExpectField::Elr | ExpectField::Voters => set(tree, names),
+        ExpectField::Replicas => Ok(Want::Ordered(ids(tree, names)?)),
+        ExpectField::SameLog => tree.boolean().map(Want::Truth).ok_or_else(|| wrong(tree, "true or false")),
+        ExpectField::State if matches!(subject, Subject::Node(_)) => {
             let known = ["starting", "running", "fenced", "stopping", "paused", "down", "halted"];
             let found = tree.text().ok_or_else(|| wrong(tree, "a state"))?;
             if !known.contains(&found) {
@@ -298,17 +323,17 @@ fn want(field: &str, subject: &str, tree: &Tree, names: &mut Names<'_>) -> Resul
             }
             word(tree)
         }
-        "state" if subject == "group" => group_state(tree),
-        "assigned" => assigned(tree),
-        "committed" if subject == "group" => committed(tree),
-        "state" | "last_error" | "event" | "printed" => word(tree),
-        "partition" => {
+        ExpectField::State if matches!(subject, Subject::Group(_)) => group_state(tree),
+        ExpectField::Assigned => assigned(tree),
+        ExpectField::Committed if matches!(subject, Subject::Group(_)) => committed(tree),
+        ExpectField::State | ExpectField::LastError | ExpectField::Event | ExpectField::Printed => word(tree),
+        ExpectField::Partition => {
             partition_of(tree.text().ok_or_else(|| wrong(tree, "a partition"))?, &tree.span)?;
             word(tree)
         }
-        "acked_rate" | "received_rate" => rate(tree),
-        "latency" => latencies(tree),
-        "leader" => id(tree, names).map(Want::Id),
+        ExpectField::AckedRate | ExpectField::ReceivedRate => rate(tree),
+        ExpectField::Latency => latencies(tree),
+        ExpectField::Leader => id(tree, names).map(Want::Id),
         _ => number(tree),
     }
 }
@@ -357,7 +382,7 @@ fn committed(tree: &Tree) -> Result<Want, Problem> {
         };
         each.insert(entry.key.clone(), want);
     }
-    Ok(Want::Each(each, None))
+    Ok(Want::Each(each))
 }
 
 fn wrong(tree: &Tree, expected: &str) -> Problem {
@@ -472,16 +497,17 @@ fn rate(tree: &Tree) -> Result<Want, Problem> {
 }
 
 fn latencies(tree: &Tree) -> Result<Want, Problem> {
-    let mut each = SortedMap::new();
-    for entry in tree.entries().iter().filter(|e| e.key != "over") {
-        let want = match negated(&entry.value) {
+    let mut quantiles = Vec::new();
+    for quantile in Quantile::ALL {
+        let Some(value) = tree.field(quantile.key()) else { continue };
+        let want = match negated(value) {
             Some(inner) => Want::Not(Box::new(limit(inner)?)),
-            None => limit(&entry.value)?,
+            None => limit(value)?,
         };
-        each.insert(entry.key.clone(), want);
+        quantiles.push((quantile, want));
     }
-    if each.is_empty() {
+    if quantiles.is_empty() {
         return Err(Problem::new(tree.span.clone(), "expected at least one of p50, p99, max"));
     }
-    Ok(Want::Each(each, tree.maybe("over", read::duration)?))
+    Ok(Want::Quantiles(quantiles, tree.maybe("over", read::duration)?))
 }
