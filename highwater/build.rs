@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
 /// The crates whose manifests and `src` directories are hashed.
-const CRATES: [&str; 12] = [
+const CRATES: [&str; 13] = [
     "broker-core",
     "crates/client",
     "crates/codecs",
@@ -15,6 +15,7 @@ const CRATES: [&str; 12] = [
     "crates/import",
     "crates/live",
     "crates/matrix",
+    "crates/render",
     "reports",
     "crates/server",
     "crates/shell",

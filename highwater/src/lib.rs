@@ -1,272 +1,57 @@
-//! The command line of `highwater`: what it takes, what it prints, how it exits.
+//! Runs Kafka failure scenarios in a deterministic simulator, from `cargo test`.
 //!
-//! Exit codes: 0 everything held; 1 an expectation did not; 2 bad usage or a scenario that cannot be read; 3 something
-//! was found that the scenario does not allow; 4 the cluster did not converge; 5 the run is not deterministic; 6 a node
-//! stopped on an assertion; 7 a sweep ended before all of its runs were made; 130 interrupted.
+//! ```
+//! let report = highwater::Scenario::builtin("kill-broker-1")?.seed(7).run()?;
+//! report.assert_passed();
+//! # Ok::<(), highwater::Error>(())
+//! ```
+//!
+//! A [`Scenario`] describes a cluster, its clients, the faults to inject and the expected behaviour. It is loaded from
+//! a file or built in code. [`Scenario::run`] simulates it once and returns a [`Report`]; [`Scenario::sweep`] does so
+//! for a range of seeds. A run uses virtual time and no sockets, and the same seed always gives the same run.
+//!
+//! ```
+//! use highwater::{Scenario, json};
+//!
+//! let scenario = Scenario::builder("Orders survive the loss of their leader")
+//!     .brokers(3)
+//!     .topic("orders", 1, 3)
+//!     .client("shop", json!({ "producer": { "topic": "orders", "rate": "10/s" } }))
+//!     .step(json!({ "wait": "2s" }))
+//!     .step(json!({ "kill": { "leader_of": "orders-0" } }))
+//!     .step(json!({ "expect": { "topic": "orders", "isr_size": 2 }, "within": "15s" }))
+//!     .build()?;
+//! scenario.sweep(1..=4)?.assert_passed();
+//! # Ok::<(), highwater::Error>(())
+//! ```
+//!
+//! # Stability
+//!
+//! The items documented here are stable, and so are the keys of [`Report::to_json`]. The wording of messages is not,
+//! and a new release may give a seed a different run. The other crates of the workspace are internal.
+//!
+//! # Features
+//!
+//! - `cli` (default): the `highwater` binary. Tests do not need it, and compile faster without.
+//! - `mutants` (default): the known bugs that [`Scenario::mutant`] enables.
 
-mod broker;
+#![warn(missing_docs)]
+
+mod builder;
 mod builtin;
-mod changes;
-mod check;
-mod ci;
-mod explore;
-mod files;
-mod film;
-mod grade;
-mod import;
-mod kafka;
-mod list;
-mod live;
-mod manual;
-mod matrix;
-mod new;
-mod options;
-mod out;
-mod page;
-mod pages;
-mod pcap;
-mod record;
-mod replay;
-mod run;
-mod shell;
-mod shrink;
-mod svg;
+#[cfg(feature = "cli")]
+#[doc(hidden)]
+pub mod cli;
+mod error;
+mod report;
+mod scenario;
+mod source;
 mod sweep;
-mod up;
-mod wait;
 
-use std::io::IsTerminal;
-use std::path::{Path, PathBuf};
-use std::process::ExitCode;
-
-use clap::{CommandFactory, Parser, Subcommand};
-
-use sim::mutants::{self, Mutant};
-use sim::scenario::{self, LoadError, Scenario, Sheet};
-
-/// Bad usage, or a file that cannot be read or written.
-pub const USAGE: u8 = 2;
-/// A sweep ended before all of its runs were made.
-pub const UNFINISHED: u8 = 7;
-/// Interrupted; what was done is printed.
-pub const INTERRUPTED: u8 = 130;
-
-/// A Kafka cluster that you can break on purpose, and get the very same break back from a seed.
-#[derive(Parser, Debug)]
-#[command(name = "highwater", version = record::VERSION, disable_help_subcommand = true, after_help = KAFKA_COMMANDS)]
-struct Cli {
-    #[command(subcommand)]
-    command: Option<Command>,
-}
-
-#[derive(Subcommand, Debug)]
-enum Command {
-    /// Run a scenario once and show what happened
-    Run(run::RunArgs),
-    /// Run a recorded run again and compare, step by step
-    Replay(replay::ReplayArgs),
-    /// Run a scenario over many seeds, all its variants
-    Sweep(sweep::SweepArgs),
-    /// Measure what settings of durability cost and save, over many seeds
-    Matrix(matrix::MatrixArgs),
-    /// Draw a whole scenario from each seed, run it, and tell what went wrong
-    Explore(explore::ExploreArgs),
-    /// Look for the anomalies of Jepsen's Kafka workload in a history from elsewhere
-    Check(check::CheckArgs),
-    /// Make a scenario of a few fixed steps out of a run that went wrong
-    Shrink(shrink::ShrinkArgs),
-    /// Run a real cluster on this machine, for any Kafka client
-    Up(up::UpArgs),
-    /// Kill, stop, start, pause or resume nodes of a cluster that `up` runs
-    Ctl(up::CtlArgs),
-    /// Run one node from Kafka's server.properties
-    Broker(broker::BrokerArgs),
-    /// Format the log directories of a node, as kafka-storage does
-    #[command(subcommand)]
-    Storage(broker::StorageCommand),
-    /// A prompt on the lab host of a cluster in virtual time: type the commands of a lab sheet
-    Shell(shell::ShellArgs),
-    /// Mark a session that the shell has saved by an exercise: what was reached, and what was not
-    Grade(grade::GradeArgs),
-    /// List the scenarios that come with Highwater, or print one to copy from
-    Scenarios {
-        /// The scenario to print
-        name: Option<String>,
-    },
-    /// Write runs as one HTML page that opens in a browser, without a network
-    Page(page::PageArgs),
-    /// Write a first scenario of your own
-    New(new::NewArgs),
-    /// Make a scenario of a docker-compose.yml or of server.properties files
-    Import(import::ImportArgs),
-    /// Print the JSON Schema of scenario files, for editors
-    Schema {
-        /// Print a page for people instead, with a table for each object
-        #[arg(long)]
-        markdown: bool,
-    },
-    /// Print what a shell needs to complete commands and options
-    Completions {
-        /// Which shell
-        shell: clap_complete::Shell,
-    },
-    /// Print the manual page, for `man -l -`
-    Man,
-    /// Say what is in a log segment, an index or a snapshot, as Kafka's tool of that name does
-    #[command(name = "kafka-dump-log", disable_help_flag = true)]
-    KafkaDumpLog {
-        /// The tool's own options
-        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
-        args: Vec<String>,
-    },
-}
-
-const KAFKA_COMMANDS: &str = "\
-Every kafka-* command works as well, on any cluster:
-  highwater kafka-topics --bootstrap-server localhost:9092 --list";
-
-const GUIDE: &str = "\
-Highwater: a Kafka cluster that you can break on purpose, and get the very same
-break back from a seed.
-
-Begin with a lab:
-
-  highwater run kill-broker-1
-
-Then:
-
-  highwater shell                                  a prompt for your lab sheet
-  highwater scenarios                              what else there is
-  highwater new                                    a first scenario of your own
-  highwater run kill-broker-1 --seed 7             the same run, each time
-  highwater sweep kill-broker-1 --seeds 1..100     the same lab a hundred times
-  highwater run my-own.json                        a scenario of your own
-  highwater up                                     a real Kafka cluster
-  highwater --help                                 everything
-";
-
-/// Runs the command line of this process.
-pub fn main() -> ExitCode {
-    let arguments = kafka::arguments();
-    if let Some(words) = kafka::asked_for(&arguments) {
-        return ExitCode::from(out::end(kafka::run(words)));
-    }
-    let cli = match Cli::try_parse_from(arguments) {
-        Ok(cli) => cli,
-        Err(e) if e.use_stderr() => e.exit(),
-        Err(help) => {
-            out::page(&help.render().ansi().to_string());
-            return ExitCode::from(out::end(0));
-        }
-    };
-    let code = match cli.command {
-        None => print(GUIDE),
-        Some(Command::Run(args)) => run::run(&args),
-        Some(Command::Replay(args)) => replay::replay(&args),
-        Some(Command::Sweep(args)) => sweep::sweep(&args),
-        Some(Command::Matrix(args)) => matrix::matrix(&args),
-        Some(Command::Explore(args)) => explore::explore(&args),
-        Some(Command::Check(args)) => check::check(&args),
-        Some(Command::Shrink(args)) => shrink::shrink(&args),
-        Some(Command::Up(args)) => up::up(&args),
-        Some(Command::Ctl(args)) => up::ctl(&args),
-        Some(Command::Broker(args)) => broker::broker(&args),
-        Some(Command::Storage(command)) => broker::storage(&command),
-        Some(Command::Shell(args)) => shell::shell(&args),
-        Some(Command::Grade(args)) => grade::grade(&args),
-        Some(Command::Scenarios { name: None }) => list::list(),
-        Some(Command::Scenarios { name: Some(name) }) => list::show(&name),
-        Some(Command::Page(args)) => page::page(&args),
-        Some(Command::New(args)) => new::new(&args),
-        Some(Command::Import(args)) => import::import(&args),
-        Some(Command::Completions { shell }) => {
-            let mut script = Vec::new();
-            clap_complete::generate(shell, &mut Cli::command(), "highwater", &mut script);
-            print(&String::from_utf8_lossy(&script))
-        }
-        Some(Command::Man) => print(&String::from_utf8_lossy(&manual::page(Cli::command()))),
-        Some(Command::Schema { markdown: true }) => print(&scenario::reference::markdown()),
-        Some(Command::Schema { markdown: false }) => {
-            print(&(serde_json::to_string_pretty(&scenario::format::schema()).expect("plain JSON") + "\n"))
-        }
-        Some(Command::KafkaDumpLog { args }) => {
-            let (printed, code) = sim::tools::dump_log(&args);
-            // Kafka's tool prints what records hold as it is. A terminal would obey it.
-            if std::io::stdout().is_terminal() {
-                out::plain(&printed)
-            } else {
-                out::print(&printed)
-            }
-            code
-        }
-    };
-    ExitCode::from(out::end(code))
-}
-
-/// Prints a text that holds nothing from files.
-fn print(text: &str) -> u8 {
-    out::print(text);
-    0
-}
-
-/// Says on standard error why nothing was run.
-fn refuse(why: &str) -> u8 {
-    out::tell(why);
-    USAGE
-}
-
-/// Reads a scenario: a file, or the name of one that comes with Highwater.
-fn load(path: &Path) -> Result<Sheet, String> {
-    let result = match scenario::load(path) {
-        Err(LoadError::Unreadable { .. }) if !path.exists() => match named(&path.to_string_lossy()) {
-            Some((path, text)) => scenario::parse(&PathBuf::from(path), text),
-            None => return Err(unknown(path)),
-        },
-        other => other,
-    };
-    result.map_err(|e| match e {
-        LoadError::Refused { colored, .. } if std::io::stderr().is_terminal() => colored,
-        other => other.to_string(),
-    })
-}
-
-/// A scenario that comes with Highwater, or that `highwater explore` draws: its path and its text.
-fn named(name: &str) -> Option<(String, String)> {
-    let built_in = builtin::find(name).map(|(path, text)| (path, text.to_owned()));
-    built_in.or_else(|| sim::explore::named(name).map(|text| (format!("{name}.json"), text)))
-}
-
-/// The scenario that a command line asks for, and the overrides that give it again: those given, and what `--mutant` adds.
-fn apply(
-    sheet: &Sheet,
-    variant: Option<&str>,
-    overrides: &[String],
-    mutants: &[String],
-) -> Result<(Scenario, Vec<String>), String> {
-    for name in mutants {
-        Mutant::find(name)
-            .map_err(|no| format!("error: --mutant {name}: {}\n  = help: {}", no.text, no.help))?;
-    }
-    let scenario = sheet.with_overrides(variant, overrides).map_err(|e| e.to_string())?;
-    let Some(added) = mutants::addition(&scenario.cluster.mutants, mutants) else {
-        return Ok((scenario, overrides.to_vec()));
-    };
-    let mut all = overrides.to_vec();
-    all.push(added);
-    let scenario = sheet.with_overrides(variant, &all).map_err(|e| e.to_string())?;
-    Ok((scenario, all))
-}
-
-fn unknown(path: &Path) -> String {
-    let names = builtin::names();
-    let known: Vec<&str> = names.iter().map(String::as_str).collect();
-    // Somebody may have mistyped a name, or the name at the end of a path.
-    let last = path.file_stem().unwrap_or_default().to_string_lossy();
-    let near = scenario::nearest::nearest(&path.to_string_lossy(), known.iter().copied())
-        .or_else(|| scenario::nearest::nearest(&last, known))
-        .map_or(String::new(), |n| format!("did you mean \"{n}\"? "));
-    format!(
-        "error: {}: there is no such file, and no such scenario comes with Highwater\n  = help: {near}`highwater scenarios` lists them",
-        path.display()
-    )
-}
+pub use builder::ScenarioBuilder;
+pub use error::{Error, ErrorKind};
+pub use report::{ClientStats, Report, Verdict, Violation};
+pub use scenario::Scenario;
+#[doc(no_inline)]
+pub use serde_json::{Value, json};
+pub use sweep::Sweep;

@@ -390,7 +390,12 @@ fn the_schema_and_the_list_of_scenarios() {
     let schema: serde_json::Value = serde_json::from_slice(&highwater(&["schema"]).stdout).unwrap();
     assert_eq!(schema["$schema"], "http://json-schema.org/draft-07/schema#");
     let list = stdout(&highwater(&["scenarios"]));
-    assert!(list.contains("kill-broker-1"));
+    let position = |name| list.find(name).unwrap();
+    assert!(
+        position("kill-broker-1") < position("grow-the-cluster")
+            && position("grow-the-cluster") < position("A01")
+    );
+    assert!(stdout(&highwater(&["scenarios", "--all"])).lines().count() > 2 * list.lines().count());
     assert!(list.lines().all(|l| l.chars().count() <= 80), "{list}");
 }
 

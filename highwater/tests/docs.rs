@@ -201,7 +201,7 @@ fn the_exit_codes_are_those_of_the_verdicts() {
     ] {
         assert!(page.contains(&format!("\n| {} | ", verdict.exit_code())), "{verdict:?}");
     }
-    for code in [highwater_cli::USAGE, highwater_cli::INTERRUPTED] {
+    for code in [highwater::cli::USAGE, highwater::cli::INTERRUPTED] {
         assert!(page.contains(&format!("\n| {code} | ")), "{code}");
     }
 }

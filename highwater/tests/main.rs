@@ -11,6 +11,7 @@ mod histories;
 mod import;
 mod keep_disks;
 mod kills;
+mod library;
 mod live;
 mod matrix;
 mod shell;

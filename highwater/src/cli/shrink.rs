@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::changes::Changes;
 use super::record::Record;
 use super::sweep::budget;
-use super::{INTERRUPTED, apply, files, load, out, refuse, replay};
+use super::{INTERRUPTED, apply, files, json, load, out, refuse, replay};
 use sim::runner::chaos;
 use sim::shrink::{self, Goal, Limits, Progress, Shrunk, Tried, reduce};
 use sim::sweep::pool;
@@ -266,14 +266,19 @@ fn write(args: &ShrinkArgs, origin: &Origin, goal: &Goal, shrunk: Shrunk) -> Res
     let reproduce = format!("highwater run {} --seed {}", file_word(&path), origin.seed);
     let (before, after) = (&shrunk.before, &shrunk.after);
     if args.json {
-        let side = |p: &Progress| json!({ "steps": p.steps, "nodes": p.nodes, "clients": p.clients, "virtual_seconds": p.virtual_seconds });
-        let document = json!({
-            "file": path.display().to_string(), "seed": origin.seed, "shows": goal.to_string(), "verdict": report.verdict.word(),
-            "violations": report.violations.iter().map(|v| &v.name).collect::<Vec<_>>(),
-            "before": side(before), "after": side(after), "attempts": after.attempts, "finished": shrunk.finished,
-            "reproduce": reproduce,
-        });
-        out::json(&format!("{document}\n"));
+        let document = json::Shrink {
+            file: path.display().to_string(),
+            seed: origin.seed,
+            shows: goal.to_string(),
+            verdict: report.verdict.word(),
+            violations: report.violations.iter().map(|violation| violation.name.as_str()).collect(),
+            before: before.into(),
+            after: after.into(),
+            attempts: after.attempts,
+            finished: shrunk.finished,
+            reproduce: &reproduce,
+        };
+        out::json(&(json::to_line(&document) + "\n"));
         return Ok(());
     }
     let mut page = String::new();

@@ -6,7 +6,8 @@ use super::*;
 
 /// The picture of a scenario that comes with Highwater.
 fn picture_of(lab: &str, of_what: Option<&str>, at: Option<&str>) -> Result<String, String> {
-    let sheet = crate::load(lab.as_ref()).unwrap();
+    let path = format!("{}/../../scenarios/labs/{lab}.json", env!("CARGO_MANIFEST_DIR"));
+    let sheet = sim::scenario::load(path.as_ref()).unwrap();
     let scenario = sheet.variant(None).unwrap();
     let outcome = runner::run(&scenario, &RunOptions { film: true, ..RunOptions::of_seed(7) }).unwrap();
     let (of_what, at) = (of_what.map(|text| of(text).unwrap()), at.map(|text| moment(text).unwrap()));

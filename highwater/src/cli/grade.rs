@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use sim::scenario::Scenario;
 
-use super::{builtin, load, out, refuse};
+use super::{load, out, refuse};
+use crate::builtin;
 
 /// The scenarios of the course's exercises that are not in its own folder.
 const ELSEWHERE: [(u32, &str); 2] = [(2, "keys-and-order"), (4, "kill-broker-1")];

@@ -4,10 +4,10 @@ use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
-use serde_json::{Value, json};
 
+use super::json;
 use super::refuse;
-use sim::checkers::jepsen::{self, Case, Found, History, Key, KeyName, Options, SubVia, Verdict};
+use sim::checkers::jepsen::{self, Case, Found, History, Key, Options, SubVia, Verdict};
 use sim::scenario::nearest::nearest;
 use sim::text;
 
@@ -78,7 +78,8 @@ pub fn check(args: &CheckArgs) -> u8 {
     let verdict = jepsen::judge(&history, &options);
     let page = Page { path: &path, text: &text, history: &history, lines: Lines::of(&text) };
     if args.json {
-        let document = serde_json::to_string(&page.json(&verdict)).expect("plain JSON");
+        let document =
+            json::to_line(&json::Check::new(&page.path, page.history, &verdict, |at| page.lines.number(at)));
         super::out::json(&(document + "\n"));
     } else {
         super::out::plain(&page.tell(&verdict, args.all));
@@ -239,46 +240,6 @@ impl Page<'_> {
             "error: {}:{line}: the value {value} of key {key} is polled here, and no operation sends it: the history cannot be judged as a whole\n  = help: each value that is polled was sent by a :send or :txn of the same history",
             self.path
         )
-    }
-
-    fn json(&self, verdict: &Verdict) -> Value {
-        let case = |case: &Case| {
-            let ops: Vec<Value> = case
-                .ops
-                .iter()
-                .map(|at| {
-                    let op = &self.history.ops[*at];
-                    json!({"line": self.lines.number(op.span.start), "process": op.process})
-                })
-                .collect();
-            json!({"explanation": case.text, "operations": ops})
-        };
-        let found: Vec<Value> = verdict
-            .found
-            .iter()
-            .map(|found| {
-                let cases: Vec<Value> = found.cases.iter().map(case).collect();
-                json!({"name": found.name, "allowed": found.allowed, "count": cases.len(), "cases": cases})
-            })
-            .collect();
-        let unknown: Vec<Value> = verdict
-            .unknown
-            .iter()
-            .map(|(at, key, value)| {
-                let line = self.lines.number(self.history.ops[*at].span.start);
-                let key = match &self.history.keys[*key] {
-                    KeyName::Number(number) => json!(number),
-                    KeyName::Text(text) => json!(text),
-                };
-                json!({"line": line, "key": key, "value": value})
-            })
-            .collect();
-        let valid = match (verdict.is_valid(), unknown.is_empty()) {
-            (false, _) => json!(false),
-            (true, true) => json!(true),
-            (true, false) => json!("unknown"),
-        };
-        json!({"file": self.path, "valid": valid, "found": found, "never_sent": unknown})
     }
 }
 

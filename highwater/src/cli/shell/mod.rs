@@ -11,7 +11,7 @@ use rustyline::history::DefaultHistory;
 use rustyline::{CompletionType, Config, Context, Editor, Helper, Highlighter, Hinter, Validator};
 use shell::{Alias, Reply, Shell};
 
-use super::{import, load, out, refuse, run};
+use super::{import, load, out, refuse};
 
 mod clock;
 
@@ -33,7 +33,7 @@ pub struct ShellArgs {
 
 /// Runs a session; the exit code of its last command.
 pub fn shell(args: &ShellArgs) -> u8 {
-    let seed = args.seed.unwrap_or_else(run::draw_seed);
+    let seed = args.seed.unwrap_or_else(crate::source::random_seed);
     let shell = match args.files.as_slice() {
         [] => Ok(Shell::new(None, seed)),
         [one] if !is_of_a_cluster(one) => {

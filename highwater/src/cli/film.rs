@@ -22,11 +22,11 @@ pub fn write(
     if let Some(path) = &args.pcap {
         let fail = |why: String| format!("error: --pcap {}: {why}", path.display());
         let file = std::fs::File::create(path).map_err(|why| fail(why.to_string()))?;
-        super::pcap::write(film, std::io::BufWriter::new(file)).map_err(fail)?;
+        render::pcap::write(film, std::io::BufWriter::new(file)).map_err(fail)?;
     }
     if let Some(path) = &args.svg {
         let drawn = scenario.drawn(outcome.report.seed).map_err(|problem| format!("error: {problem}"))?;
-        let picture = super::svg::draw(film, &drawn, &outcome.report, args.svg_of.as_ref(), args.svg_at);
+        let picture = render::svg::draw(film, &drawn, &outcome.report, args.svg_of.as_ref(), args.svg_at);
         save(path, picture.map_err(|why| format!("error: --svg {}: {why}", path.display()))?.as_bytes())?;
     }
     if args.film.is_none() && args.html.is_none() {

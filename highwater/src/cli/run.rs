@@ -10,12 +10,14 @@ use reports::{RunReport, Verdict};
 use super::changes::Changes;
 use super::ci::CiArgs;
 use super::live::{self, LiveArgs};
-use super::{apply, files, film, load, out, record, svg, wait};
+use super::{apply, files, film, load, out, record, wait};
+use crate::source;
+use render::svg;
 use sim::explain;
 use sim::runner::handle::Handle;
 use sim::runner::{self, Outcome, RunError, RunOptions};
 use sim::scenario::Scenario;
-use sim::text::{file_word, word};
+use sim::text::file_word;
 
 /// Options of `highwater run`.
 #[derive(Args, Debug)]
@@ -84,7 +86,7 @@ pub fn run(args: &RunArgs) -> u8 {
         Ok(applied) => applied,
         Err(why) => return refuse(&why),
     };
-    let seed = args.seed.unwrap_or_else(draw_seed);
+    let seed = args.seed.unwrap_or_else(source::random_seed);
     let mark = files::run_mark(&sheet.text, &overrides, args.variant.as_deref(), seed, &record::build());
     if let Err(why) = places(args, &mark) {
         return refuse(&why);
@@ -168,28 +170,10 @@ fn places(args: &RunArgs, mark: &str) -> Result<(), String> {
     args.keep_disks.as_ref().map_or(Ok(()), |dir| files::check_disks(dir, mark))
 }
 
-/// A seed that the operating system draws: it is printed, so that the run can be had again.
-#[expect(
-    clippy::disallowed_types,
-    reason = "the one draw that is meant to differ from run to run; it names the run"
-)]
-pub fn draw_seed() -> u64 {
-    // Short enough to be read out to a class.
-    u64::from(std::hash::BuildHasher::hash_one(&std::hash::RandomState::new(), 0u8) as u32)
-}
-
 /// The line that reproduces a run.
 fn reproduce(args: &RunArgs, seed: u64) -> String {
     let mut line = format!("highwater run {} --seed {seed}", file_word(&args.scenario));
-    if let Some(variant) = &args.variant {
-        let _ = write!(line, " --variant {}", word(variant));
-    }
-    for change in &args.changes.overrides {
-        let _ = write!(line, " --set {}", word(change));
-    }
-    for mutant in &args.changes.mutants {
-        let _ = write!(line, " --mutant {}", word(mutant));
-    }
+    line += &source::arguments(args.variant.as_deref(), &args.changes.overrides, &args.changes.mutants);
     if args.live.live {
         line.push_str(" --live");
     }
@@ -203,7 +187,7 @@ fn reproduce(args: &RunArgs, seed: u64) -> String {
 fn announce(scenario: &Scenario, seed: u64) {
     let variant = scenario.variant.as_ref().map_or(String::new(), |v| format!(", variant {v}"));
     let mut page = format!("seed {seed}{variant}\n");
-    for line in crate::options::lines(scenario) {
+    for line in super::options::lines(scenario) {
         let _ = writeln!(page, "  {line}");
     }
     page.push('\n');

@@ -8,11 +8,10 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use reports::{Verdict, terminal::WIDTH};
-use serde_json::json;
 
 use super::shrink::shrink_drawn;
 use super::sweep::{Seeds, budget, seeds};
-use super::{INTERRUPTED, refuse};
+use super::{INTERRUPTED, json, refuse};
 use sim::explore::findings::{self, Finding, Findings, Run};
 use sim::explore::name;
 use sim::explore::size::LARGE;
@@ -192,7 +191,8 @@ impl Sum {
         let (seconds, rate) = (self.virtual_seconds, self.virtual_seconds / wall.max(1e-9));
         let done =
             if self.runs < planned { format!("{} of {planned}", self.runs) } else { planned.to_string() };
-        let _ = writeln!(page, "{done} scenarios, {seconds:.0} virtual seconds in {wall:.1} s ({rate:.0}x)");
+        let noun = if planned == 1 { "scenario" } else { "scenarios" };
+        let _ = writeln!(page, "{done} {noun}, {seconds:.0} virtual seconds in {wall:.1} s ({rate:.0}x)");
         if ended == Ended::OutOfTime {
             let _ = writeln!(page, "the time was up (--budget)");
         }
@@ -227,19 +227,7 @@ impl Files {
             std::fs::write(&path, &run.text).map_err(|e| cannot_write(&path, &e))?;
         }
         let Some((path, lines)) = &mut self.lines else { return Ok(()) };
-        let line = json!({
-            "seed": seed,
-            "verdict": run.line.verdict.word(),
-            "cause": run.cause,
-            "why": run.line.why,
-            "digest": run.line.digest,
-            "virtual_seconds": run.line.virtual_seconds,
-            "violations": run.line.violations.iter().map(|found| json!({ "name": found.name, "promised": found.promised, "subject": found.subject })).collect::<Vec<_>>(),
-            "partitions_per_broker": run.partitions_per_broker,
-            "exempt_findings": run.exempt_findings.iter().collect::<Vec<_>>(),
-            "waived_expectations": run.waived_expectations.iter().collect::<Vec<_>>(),
-            "reproduce": run.cause.as_ref().map(|_| findings::reproduce(seed)),
-        });
+        let line = json::to_line(&json::ExploreRun::new(run));
         writeln!(lines, "{line}").and_then(|()| lines.flush()).map_err(|e| cannot_write(path, &e))
     }
 }
@@ -250,6 +238,7 @@ fn cannot_write(path: &Path, e: &std::io::Error) -> String {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
     use sim::shrink::reduce::attempt;
     use sim::sweep::line::Line;
 

@@ -1,0 +1,252 @@
+//! The command line of `highwater`: what it takes, what it prints, how it exits.
+//!
+//! Exit codes: 0 everything held; 1 an expectation did not; 2 bad usage or a scenario that cannot be read; 3 something
+//! was found that the scenario does not allow; 4 the cluster did not converge; 5 the run is not deterministic; 6 a node
+//! stopped on an assertion; 7 a sweep ended before all of its runs were made; 130 interrupted.
+
+mod broker;
+mod changes;
+mod check;
+mod ci;
+mod explore;
+mod files;
+mod film;
+mod grade;
+mod import;
+mod json;
+mod kafka;
+mod list;
+mod live;
+mod manual;
+mod matrix;
+mod new;
+mod options;
+mod out;
+mod page;
+mod pages;
+mod record;
+mod replay;
+mod run;
+mod shell;
+mod shrink;
+mod sweep;
+mod up;
+mod wait;
+
+use std::io::IsTerminal;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use clap::{CommandFactory, Parser, Subcommand};
+
+use sim::scenario::{self, LoadError, Scenario, Sheet};
+
+use crate::source;
+
+/// Bad usage, or a file that cannot be read or written.
+pub const USAGE: u8 = 2;
+/// A sweep ended before all of its runs were made.
+pub const UNFINISHED: u8 = 7;
+/// Interrupted; what was done is printed.
+pub const INTERRUPTED: u8 = 130;
+
+/// A Kafka cluster that you can break on purpose, and get the very same break back from a seed.
+#[derive(Parser, Debug)]
+#[command(name = "highwater", version = record::VERSION, disable_help_subcommand = true, after_help = KAFKA_COMMANDS)]
+struct Cli {
+    #[command(subcommand)]
+    command: Option<Command>,
+}
+
+#[derive(Subcommand, Debug)]
+enum Command {
+    /// Run a scenario once and show what happened
+    Run(run::RunArgs),
+    /// Run a recorded run again and compare, step by step
+    Replay(replay::ReplayArgs),
+    /// Run a scenario over many seeds, all its variants
+    Sweep(sweep::SweepArgs),
+    /// Measure what settings of durability cost and save, over many seeds
+    Matrix(matrix::MatrixArgs),
+    /// Draw a whole scenario from each seed, run it, and tell what went wrong
+    Explore(explore::ExploreArgs),
+    /// Look for the anomalies of Jepsen's Kafka workload in a history from elsewhere
+    Check(check::CheckArgs),
+    /// Make a scenario of a few fixed steps out of a run that went wrong
+    Shrink(shrink::ShrinkArgs),
+    /// Run a real cluster on this machine, for any Kafka client
+    Up(up::UpArgs),
+    /// Kill, stop, start, pause or resume nodes of a cluster that `up` runs
+    Ctl(up::CtlArgs),
+    /// Run one node from Kafka's server.properties
+    Broker(broker::BrokerArgs),
+    /// Format the log directories of a node, as kafka-storage does
+    #[command(subcommand)]
+    Storage(broker::StorageCommand),
+    /// A prompt on the lab host of a cluster in virtual time: type the commands of a lab sheet
+    Shell(shell::ShellArgs),
+    /// Mark a session that the shell has saved by an exercise: what was reached, and what was not
+    Grade(grade::GradeArgs),
+    /// List the scenarios that come with Highwater, or print one to copy from
+    Scenarios {
+        /// The scenario to print
+        name: Option<String>,
+        /// Show the title of every scenario, not only of labs and exercises
+        #[arg(long, conflicts_with = "name")]
+        all: bool,
+    },
+    /// Write runs as one HTML page that opens in a browser, without a network
+    Page(page::PageArgs),
+    /// Write a first scenario of your own
+    New(new::NewArgs),
+    /// Make a scenario of a docker-compose.yml or of server.properties files
+    Import(import::ImportArgs),
+    /// Print the JSON Schema of scenario files, for editors
+    Schema {
+        /// Print a page for people instead, with a table for each object
+        #[arg(long)]
+        markdown: bool,
+    },
+    /// Print what a shell needs to complete commands and options
+    Completions {
+        /// Which shell
+        shell: clap_complete::Shell,
+    },
+    /// Print the manual page, for `man -l -`
+    Man,
+    /// Say what is in a log segment, an index or a snapshot, as Kafka's tool of that name does
+    #[command(name = "kafka-dump-log", disable_help_flag = true)]
+    KafkaDumpLog {
+        /// The tool's own options
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        args: Vec<String>,
+    },
+}
+
+const KAFKA_COMMANDS: &str = "\
+Every kafka-* command works as well, on any cluster:
+  highwater kafka-topics --bootstrap-server localhost:9092 --list";
+
+const GUIDE: &str = "\
+Highwater: a Kafka cluster that you can break on purpose, and get the very same
+break back from a seed.
+
+Begin with a lab:
+
+  highwater run kill-broker-1
+
+Then:
+
+  highwater shell                                  a prompt for your lab sheet
+  highwater scenarios                              what else there is
+  highwater new                                    a first scenario of your own
+  highwater run kill-broker-1 --seed 7             the same run, each time
+  highwater sweep kill-broker-1 --seeds 1..100     the same lab a hundred times
+  highwater run my-own.json                        a scenario of your own
+  highwater up                                     a real Kafka cluster
+  highwater --help                                 everything
+";
+
+/// Runs the command line of this process.
+pub fn main() -> ExitCode {
+    let arguments = kafka::arguments();
+    if let Some(words) = kafka::asked_for(&arguments) {
+        return ExitCode::from(out::end(kafka::run(words)));
+    }
+    let cli = match Cli::try_parse_from(arguments) {
+        Ok(cli) => cli,
+        Err(e) if e.use_stderr() => e.exit(),
+        Err(help) => {
+            out::page(&help.render().ansi().to_string());
+            return ExitCode::from(out::end(0));
+        }
+    };
+    let code = match cli.command {
+        None => print(GUIDE),
+        Some(Command::Run(args)) => run::run(&args),
+        Some(Command::Replay(args)) => replay::replay(&args),
+        Some(Command::Sweep(args)) => sweep::sweep(&args),
+        Some(Command::Matrix(args)) => matrix::matrix(&args),
+        Some(Command::Explore(args)) => explore::explore(&args),
+        Some(Command::Check(args)) => check::check(&args),
+        Some(Command::Shrink(args)) => shrink::shrink(&args),
+        Some(Command::Up(args)) => up::up(&args),
+        Some(Command::Ctl(args)) => up::ctl(&args),
+        Some(Command::Broker(args)) => broker::broker(&args),
+        Some(Command::Storage(command)) => broker::storage(&command),
+        Some(Command::Shell(args)) => shell::shell(&args),
+        Some(Command::Grade(args)) => grade::grade(&args),
+        Some(Command::Scenarios { name: None, all }) => list::list(all),
+        Some(Command::Scenarios { name: Some(name), .. }) => list::show(&name),
+        Some(Command::Page(args)) => page::page(&args),
+        Some(Command::New(args)) => new::new(&args),
+        Some(Command::Import(args)) => import::import(&args),
+        Some(Command::Completions { shell }) => {
+            let mut script = Vec::new();
+            clap_complete::generate(shell, &mut Cli::command(), "highwater", &mut script);
+            print(&String::from_utf8_lossy(&script))
+        }
+        Some(Command::Man) => print(&String::from_utf8_lossy(&manual::page(Cli::command()))),
+        Some(Command::Schema { markdown: true }) => print(&scenario::reference::markdown()),
+        Some(Command::Schema { markdown: false }) => {
+            print(&(serde_json::to_string_pretty(&scenario::format::schema()).expect("plain JSON") + "\n"))
+        }
+        Some(Command::KafkaDumpLog { args }) => {
+            let (printed, code) = sim::tools::dump_log(&args);
+            // Kafka's tool prints what records hold as it is. A terminal would obey it.
+            if std::io::stdout().is_terminal() {
+                out::plain(&printed)
+            } else {
+                out::print(&printed)
+            }
+            code
+        }
+    };
+    ExitCode::from(out::end(code))
+}
+
+/// Prints a text that holds nothing from files.
+fn print(text: &str) -> u8 {
+    out::print(text);
+    0
+}
+
+/// Says on standard error why nothing was run.
+fn refuse(why: &str) -> u8 {
+    out::tell(why);
+    USAGE
+}
+
+/// Reads a scenario: a file, or the name of one that comes with Highwater.
+fn load(path: &Path) -> Result<Sheet, String> {
+    let result = match scenario::load(path) {
+        Err(LoadError::Unreadable { .. }) if !path.exists() => match source::by_name(&path.to_string_lossy())
+        {
+            Some((path, text)) => scenario::parse(&PathBuf::from(path), text),
+            None => return Err(unknown(path)),
+        },
+        other => other,
+    };
+    result.map_err(|e| match e {
+        LoadError::Refused { colored, .. } if std::io::stderr().is_terminal() => colored,
+        other => other.to_string(),
+    })
+}
+
+/// Calls [`source::apply`] and formats its error.
+fn apply(
+    file: &Sheet,
+    variant: Option<&str>,
+    overrides: &[String],
+    mutants: &[String],
+) -> Result<(Scenario, Vec<String>), String> {
+    source::apply(file, variant, overrides, mutants).map_err(|error| error.to_string())
+}
+
+fn unknown(path: &Path) -> String {
+    format!(
+        "error: {}: there is no such file, and no such scenario comes with Highwater\n  = help: {}",
+        path.display(),
+        source::help_for_unknown(path)
+    )
+}

@@ -1,0 +1,71 @@
+//! The error type of the library API.
+
+use std::fmt;
+
+use sim::runner::RunError;
+use sim::scenario::LoadError;
+
+/// The reason why a scenario could not be loaded or run.
+///
+/// A run that fails an expectation or violates a guarantee is not an error: it returns a [`Report`](crate::Report).
+/// The message is the one that the command line prints, with the position in the file if there is one.
+///
+/// ```
+/// let error = highwater::Scenario::from_json(r#"{ "title": "t", "clutser": {} }"#).unwrap_err();
+/// assert_eq!(error.kind(), highwater::ErrorKind::Invalid);
+/// assert!(error.to_string().contains("did you mean \"cluster\"?"));
+/// ```
+#[derive(Clone)]
+pub struct Error {
+    kind: ErrorKind,
+    message: String,
+}
+
+/// The category of an [`Error`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ErrorKind {
+    /// The file or the built-in scenario does not exist or cannot be read.
+    Unreadable,
+    /// The scenario, or a variant, override, mutant or range of seeds given for it, is invalid.
+    Invalid,
+    /// The simulator itself failed. This is a bug in Highwater, or the system is out of threads.
+    Internal,
+}
+
+impl Error {
+    pub(crate) fn new(kind: ErrorKind, message: impl Into<String>) -> Error {
+        Error { kind, message: message.into() }
+    }
+
+    // These are not `From` implementations, which would make internal types part of the API.
+    pub(crate) fn from_load(error: LoadError) -> Error {
+        let is_unreadable = matches!(error, LoadError::Unreadable { .. });
+        Error::new(if is_unreadable { ErrorKind::Unreadable } else { ErrorKind::Invalid }, error.to_string())
+    }
+
+    pub(crate) fn from_run(error: &RunError, command: &str) -> Error {
+        let kind = if matches!(error, RunError::Crash(_)) { ErrorKind::Internal } else { ErrorKind::Invalid };
+        Error::new(kind, format!("error: {error}\n  = help: {command}"))
+    }
+
+    /// Returns the category of this error.
+    pub fn kind(&self) -> ErrorKind {
+        self.kind
+    }
+}
+
+impl fmt::Display for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.message)
+    }
+}
+
+// `unwrap` and `?` in a test print `Debug`, which would escape the line breaks of a diagnostic.
+impl fmt::Debug for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:?}\n{}", self.kind, self.message)
+    }
+}
+
+impl std::error::Error for Error {}

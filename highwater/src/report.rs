@@ -1,0 +1,171 @@
+//! The result of one run. These types copy from the internal report, so that the internal one can change.
+
+use std::fmt;
+use std::time::Duration;
+
+use reports::RunReport;
+use serde_json::Value;
+
+/// The result of [`Scenario::run`](crate::Scenario::run). `Display` prints it like `highwater run`, without colours.
+///
+/// ```
+/// // This lab expects to lose messages, as acks=1 allows.
+/// let report = highwater::Scenario::builtin("acks-1-loses")?.seed(7).run()?;
+/// report.assert_passed();
+/// let lost = report.violations().into_iter().find(|violation| violation.name == "lost-write").unwrap();
+/// assert!(lost.count > 0 && !lost.guaranteed);
+/// # Ok::<(), highwater::Error>(())
+/// ```
+#[derive(Clone)]
+#[must_use = "a report does not fail a test by itself: call `assert_passed`"]
+pub struct Report(Box<RunReport>);
+
+/// The outcome of a run. Each variant corresponds to an exit code of `highwater run`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Verdict {
+    /// All expectations held, and the checkers found nothing that the scenario forbids. Exit code 0.
+    Pass,
+    /// An expectation did not hold. Exit code 1.
+    Expectation,
+    /// A checker found a violation that the scenario does not allow. Exit code 3.
+    Violation,
+    /// The cluster did not converge, or the run exceeded its time limit. Exit code 4.
+    Liveness,
+    /// A simulated node or client failed an assertion. Exit code 6.
+    Crash,
+}
+
+/// An anomaly that a checker found. It need not fail the run: `acks=1`, for example, allows lost writes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Violation {
+    /// The name of the checker, such as `lost-write`. `docs/checkers.md` lists them.
+    pub name: String,
+    /// The affected partition or client, or the quorum.
+    pub subject: String,
+    /// True if Kafka guarantees that this cannot happen with the settings and faults of the run.
+    pub guaranteed: bool,
+    /// The number of occurrences on this subject.
+    pub count: u64,
+    /// The cause, in at most five sentences.
+    pub explanation: String,
+}
+
+/// The message counts of one client at the end of a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ClientStats {
+    /// Messages passed to the producer.
+    pub sent: u64,
+    /// Messages that the cluster acknowledged.
+    pub acked: u64,
+    /// Messages that failed and are certainly not in a log.
+    pub failed: u64,
+    /// Messages that were not acknowledged but may be in a log.
+    pub indefinite: u64,
+    /// Acknowledged messages that are no longer in the log.
+    pub lost: u64,
+    /// Additional copies of messages in the log.
+    pub duplicated: u64,
+    /// Records that the consumer received.
+    pub received: u64,
+}
+
+impl Report {
+    pub(crate) fn new(report: RunReport) -> Report {
+        Report(Box::new(report))
+    }
+
+    /// Returns the outcome of the run.
+    pub fn verdict(&self) -> Verdict {
+        match self.0.verdict {
+            reports::Verdict::Pass => Verdict::Pass,
+            reports::Verdict::Expectation => Verdict::Expectation,
+            reports::Verdict::Violation => Verdict::Violation,
+            reports::Verdict::Liveness => Verdict::Liveness,
+            reports::Verdict::Crash => Verdict::Crash,
+            reports::Verdict::Nondeterministic | reports::Verdict::Interrupted => {
+                unreachable!("a library run is neither compared with a record nor interruptible")
+            }
+        }
+    }
+
+    /// Returns true if the verdict is [`Verdict::Pass`].
+    pub fn passed(&self) -> bool {
+        self.verdict() == Verdict::Pass
+    }
+
+    /// Panics unless the run passed. The message shows the timeline, the failure and the command that repeats the run.
+    #[track_caller]
+    pub fn assert_passed(&self) {
+        assert!(self.passed(), "the run with seed {} did not pass\n\n{self}", self.seed());
+    }
+
+    /// Returns the seed of the run.
+    pub fn seed(&self) -> u64 {
+        self.0.seed
+    }
+
+    /// Returns a hash of every frame, timer and disk operation. Equal digests mean identical runs.
+    pub fn digest(&self) -> &str {
+        &self.0.digest
+    }
+
+    /// Returns the simulated duration of the run.
+    pub fn virtual_time(&self) -> Duration {
+        Duration::from_secs_f64(self.0.virtual_seconds.max(0.0))
+    }
+
+    /// Returns the shell command that repeats the run.
+    pub fn command(&self) -> &str {
+        &self.0.reproduce
+    }
+
+    /// Returns everything that the checkers found, including anomalies that the scenario allows.
+    pub fn violations(&self) -> Vec<Violation> {
+        let violations = self.0.violations.iter().map(|violation| Violation {
+            name: violation.name.clone(),
+            subject: violation.subject.clone(),
+            guaranteed: violation.promised,
+            count: violation.count,
+            explanation: violation.explanation.clone(),
+        });
+        violations.collect()
+    }
+
+    /// Returns the counts of a client, or `None` if the scenario has no client with this name.
+    pub fn client(&self, name: &str) -> Option<ClientStats> {
+        self.0.clients.get(name).map(|client| ClientStats {
+            sent: client.sent,
+            acked: client.acked,
+            failed: client.failed,
+            indefinite: client.indefinite,
+            lost: client.lost,
+            duplicated: client.duplicated,
+            received: client.received,
+        })
+    }
+
+    /// Returns the document of `highwater run --json`, which `docs/output.md` describes.
+    pub fn to_json(&self) -> Value {
+        serde_json::to_value(reports::json::document(&self.0)).expect("a report has only string keys")
+    }
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let styled = reports::terminal::render(&self.0);
+        // Test output ends up in CI logs, where text from a scenario must not be read as a workflow command.
+        write!(f, "{}", anstream::adapter::strip_str(&reports::plain::unheard(&styled)))
+    }
+}
+
+impl fmt::Debug for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Report")
+            .field("verdict", &self.verdict())
+            .field("command", &self.command())
+            .finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,193 @@
+//! A loaded scenario with the options of its run.
+
+use std::fmt;
+use std::ops::RangeInclusive;
+use std::path::Path;
+use std::sync::Arc;
+
+use serde_json::Value;
+use sim::explain;
+use sim::runner::{self, Outcome, RunOptions};
+use sim::scenario::{self, Sheet};
+use sim::text::{file_word, word};
+
+use crate::{Error, ErrorKind, Report, ScenarioBuilder, Sweep, source};
+
+/// A validated scenario, with the seed, variant and overrides to run it with.
+///
+/// The file format is described in `docs/scenarios.md`.
+///
+/// ```
+/// let lab = highwater::Scenario::builtin("kill-broker-1")?.seed(7);
+/// let first = lab.run()?;
+/// assert_eq!(first.digest(), lab.run()?.digest());
+/// assert_eq!(first.command(), "highwater run kill-broker-1 --seed 7");
+/// # Ok::<(), highwater::Error>(())
+/// ```
+#[derive(Clone)]
+pub struct Scenario {
+    file: Arc<Sheet>,
+    /// The argument that makes `highwater run` load the same scenario, quoted. `None` if it exists only in memory.
+    argument: Option<String>,
+    seed: Option<u64>,
+    variant: Option<String>,
+    overrides: Vec<String>,
+    mutants: Vec<String>,
+}
+
+impl Scenario {
+    /// Loads a scenario file. In `cargo test`, a relative path starts at the directory of the package.
+    pub fn from_file(path: impl AsRef<Path>) -> Result<Scenario, Error> {
+        let path = path.as_ref();
+        Ok(Scenario::new(scenario::load(path).map_err(Error::from_load)?, Some(file_word(path))))
+    }
+
+    /// Parses the text of a scenario file.
+    pub fn from_json(text: &str) -> Result<Scenario, Error> {
+        let file = scenario::parse(Path::new("scenario.json"), text.to_owned());
+        Ok(Scenario::new(file.map_err(Error::from_load)?, None))
+    }
+
+    /// Loads one of the scenarios that `highwater scenarios` lists.
+    pub fn builtin(name: &str) -> Result<Scenario, Error> {
+        let (path, text) = source::by_name(name).ok_or_else(|| {
+            let help = source::help_for_unknown(Path::new(name));
+            let message = format!("error: there is no built-in scenario \"{name}\"\n  = help: {help}");
+            Error::new(ErrorKind::Unreadable, message)
+        })?;
+        let file = scenario::parse(Path::new(&path), text).map_err(Error::from_load)?;
+        Ok(Scenario::new(file, Some(word(name).into_owned())))
+    }
+
+    /// Starts building a scenario in code.
+    pub fn builder(title: &str) -> ScenarioBuilder {
+        ScenarioBuilder::new(title)
+    }
+
+    fn new(file: Sheet, argument: Option<String>) -> Scenario {
+        let file = Arc::new(file);
+        Scenario { file, argument, seed: None, variant: None, overrides: Vec::new(), mutants: Vec::new() }
+    }
+
+    /// Sets the seed. Without one, each [`run`](Scenario::run) draws a new seed, which its report contains.
+    #[must_use]
+    pub fn seed(mut self, seed: u64) -> Scenario {
+        self.seed = Some(seed);
+        self
+    }
+
+    /// Selects one of the scenario's variants, like `--variant`.
+    #[must_use]
+    pub fn variant(mut self, name: &str) -> Scenario {
+        self.variant = Some(name.to_owned());
+        self
+    }
+
+    /// Overrides the value at a JSON pointer, like `--set`. Overrides apply in order, after the variant.
+    ///
+    /// ```
+    /// use highwater::{ErrorKind, Scenario};
+    ///
+    /// let lab = Scenario::builtin("kill-broker-1")?.seed(7);
+    /// lab.clone().set("/topics/0/config/min.insync.replicas", 1).run()?.assert_passed();
+    /// assert_eq!(lab.set("/cluster/brokers", "many").run().unwrap_err().kind(), ErrorKind::Invalid);
+    /// # Ok::<(), highwater::Error>(())
+    /// ```
+    #[must_use]
+    pub fn set(mut self, pointer: &str, value: impl Into<Value>) -> Scenario {
+        self.overrides.push(format!("{pointer}={}", value.into()));
+        self
+    }
+
+    /// Enables a known bug from `docs/mutants.md`, like `--mutant`. This shows whether a scenario would detect it.
+    #[must_use]
+    pub fn mutant(mut self, name: &str) -> Scenario {
+        self.mutants.push(name.to_owned());
+        self
+    }
+
+    /// Simulates the scenario once, on the calling thread.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the variant, an override or a mutant is invalid. A run that does not pass is not an error: see
+    /// [`Report::assert_passed`].
+    pub fn run(&self) -> Result<Report, Error> {
+        self.prepare()?.report(self.seed.unwrap_or_else(source::random_seed))
+    }
+
+    /// Simulates the scenario once for each seed, on all cores.
+    ///
+    /// Unlike `highwater sweep`, this runs only the selected variant.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`run`](Scenario::run), and also if `seeds` is empty or a single seed was set.
+    pub fn sweep(&self, seeds: RangeInclusive<u64>) -> Result<Sweep, Error> {
+        let invalid = |message: String| Err(Error::new(ErrorKind::Invalid, message));
+        if let Some(seed) = self.seed {
+            return invalid(format!("error: a sweep has its own seeds\n  = help: remove `.seed({seed})`"));
+        }
+        if seeds.is_empty() {
+            return invalid(format!("error: the range {seeds:?} has no seeds\n  = help: write first..=last"));
+        }
+        Sweep::run(&self.prepare()?, seeds)
+    }
+
+    fn prepare(&self) -> Result<Prepared, Error> {
+        let variant = self.variant.as_deref();
+        let (scenario, overrides) = source::apply(&self.file, variant, &self.overrides, &self.mutants)?;
+        let (program, arguments) = if let Some(argument) = &self.argument {
+            (format!("highwater run {argument}"), source::arguments(variant, &self.overrides, &self.mutants))
+        } else {
+            // The command carries the scenario itself, so that it works when copied from a CI log.
+            let document = self.file.document(variant, &overrides).map_err(Error::from_load)?.to_string();
+            (format!("printf %s {} | highwater run /dev/stdin", word(&document)), String::new())
+        };
+        Ok(Prepared { scenario, program, arguments })
+    }
+}
+
+impl fmt::Debug for Scenario {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Scenario")
+            .field("path", &self.file.path)
+            .field("seed", &self.seed)
+            .field("variant", &self.variant)
+            .field("overrides", &self.overrides)
+            .field("mutants", &self.mutants)
+            .finish()
+    }
+}
+
+/// A scenario with all options applied, ready to run with any seed.
+pub(crate) struct Prepared {
+    scenario: scenario::Scenario,
+    /// The parts of the command line before and after `--seed`.
+    program: String,
+    arguments: String,
+}
+
+impl Prepared {
+    /// Runs once, without the further runs that explain violations.
+    pub(crate) fn passes(&self, seed: u64) -> Result<bool, Error> {
+        Ok(self.simulate(&self.options(seed))?.report.verdict == reports::Verdict::Pass)
+    }
+
+    pub(crate) fn report(&self, seed: u64) -> Result<Report, Error> {
+        let options = self.options(seed);
+        let Outcome { mut report, findings, .. } = self.simulate(&options)?;
+        explain::explain(&self.scenario, &options, &findings, &mut report, false)
+            .map_err(|error| Error::from_run(&error, &options.reproduce))?;
+        Ok(Report::new(report))
+    }
+
+    fn simulate(&self, options: &RunOptions) -> Result<Outcome, Error> {
+        runner::run(&self.scenario, options).map_err(|error| Error::from_run(&error, &options.reproduce))
+    }
+
+    fn options(&self, seed: u64) -> RunOptions {
+        let reproduce = format!("{} --seed {seed}{}", self.program, self.arguments);
+        RunOptions { reproduce, ..RunOptions::of_seed(seed) }
+    }
+}

@@ -1,0 +1,73 @@
+//! Finds scenarios and applies options to them. The library API and the command line share this.
+
+use std::fmt::Write;
+use std::path::Path;
+
+use sim::mutants::{self, Mutant};
+use sim::scenario::nearest::nearest;
+use sim::scenario::{Scenario, Sheet};
+use sim::text::word;
+
+use crate::{Error, ErrorKind, builtin};
+
+/// Returns the path and text of a built-in scenario, or of one that `highwater explore` generates.
+pub fn by_name(name: &str) -> Option<(String, String)> {
+    let built_in = builtin::find(name).map(|(path, text)| (path, text.to_owned()));
+    built_in.or_else(|| sim::explore::named(name).map(|text| (format!("{name}.json"), text)))
+}
+
+/// Returns the help line for a name that is not a built-in scenario.
+pub fn help_for_unknown(path: &Path) -> String {
+    let names = builtin::names();
+    let known = || names.iter().map(String::as_str);
+    // The typo may be in a bare name, or in the last part of a path.
+    let stem = path.file_stem().unwrap_or_default().to_string_lossy();
+    let suggestion = nearest(&path.to_string_lossy(), known())
+        .or_else(|| nearest(&stem, known()))
+        .map_or(String::new(), |name| format!("did you mean \"{name}\"? "));
+    format!("{suggestion}`highwater scenarios` lists them")
+}
+
+/// Applies a variant, overrides and mutants. Also returns `overrides`, extended by one that enables the mutants.
+pub fn apply(
+    file: &Sheet,
+    variant: Option<&str>,
+    overrides: &[String],
+    mutants: &[String],
+) -> Result<(Scenario, Vec<String>), Error> {
+    for name in mutants {
+        Mutant::find(name).map_err(|refusal| {
+            let message = format!("error: --mutant {name}: {}\n  = help: {}", refusal.text, refusal.help);
+            Error::new(ErrorKind::Invalid, message)
+        })?;
+    }
+    let mut overrides = overrides.to_vec();
+    let mut scenario = file.with_overrides(variant, &overrides).map_err(Error::from_load)?;
+    if let Some(enable_mutants) = mutants::addition(&scenario.cluster.mutants, mutants) {
+        overrides.push(enable_mutants);
+        scenario = file.with_overrides(variant, &overrides).map_err(Error::from_load)?;
+    }
+    Ok((scenario, overrides))
+}
+
+/// Returns the options of `highwater run` for the arguments of [`apply`], each with a leading space.
+pub fn arguments(variant: Option<&str>, overrides: &[String], mutants: &[String]) -> String {
+    let mut line = String::new();
+    if let Some(variant) = variant {
+        let _ = write!(line, " --variant {}", word(variant));
+    }
+    for change in overrides {
+        let _ = write!(line, " --set {}", word(change));
+    }
+    for mutant in mutants {
+        let _ = write!(line, " --mutant {}", word(mutant));
+    }
+    line
+}
+
+/// Draws a seed from the operating system, for a run that was given none.
+#[expect(clippy::disallowed_types, reason = "the only random value that must differ between runs")]
+pub fn random_seed() -> u64 {
+    // 32 bits keep it short enough to read out to a class.
+    u64::from(std::hash::BuildHasher::hash_one(&std::hash::RandomState::new(), 0u8) as u32)
+}
