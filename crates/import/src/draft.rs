@@ -95,8 +95,7 @@ impl Draft {
                 }
                 Err(LoadError::Refused { problem, .. }) => {
                     let line = text[..problem.span.start.min(text.len())].matches('\n').count();
-                    let item = page.lines.get(line).and_then(|(_, item)| *item);
-                    match item.or_else(|| self.named(&problem.text)) {
+                    match page.lines.get(line).and_then(|(_, item)| *item) {
                         Some(item) => self.leave_out(item, &problem),
                         None => return Err(self.refuse(&problem.text)),
                     }
@@ -109,15 +108,6 @@ impl Draft {
     fn refuse(&self, why: &str) -> Refused {
         let help = "change these settings in the file, then import it again";
         Refused::new(Place::file(&self.files), format!("its cluster cannot be run: {why}"), help)
-    }
-
-    /// The setting that a text speaks of.
-    fn named(&self, text: &str) -> Option<Item> {
-        let common = (0..).zip(&self.common).map(|(i, s)| (Item::Common(i), s));
-        let own = (0..).zip(&self.nodes).flat_map(|(n, node)| {
-            (0..).zip(&node.settings).map(move |(i, setting)| (Item::Own(n, i), setting))
-        });
-        common.chain(own).find(|(_, setting)| text.contains(&setting.name)).map(|(item, _)| item)
     }
 
     /// Takes something out, and says why.
