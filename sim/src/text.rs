@@ -8,13 +8,17 @@ use std::borrow::Cow;
 use std::io::{self, BufRead, Cursor, Read};
 use std::path::Path;
 
-/// What stands before the text in UTF-8.
-const MARK: &str = "\u{feff}";
+use wire::text::{MARK, is_utf16};
+pub use wire::text::{NoText, decode};
 
 /// Reads a whole text file. An error says what is wrong in words, without the file's name.
 pub fn read(path: &Path) -> Result<String, NotRead> {
-    let bytes = std::fs::read(path).map_err(|e| NotRead::Io(told(&e)))?;
-    decode(bytes).map_err(NotRead::NoText)
+    decode(read_bytes(path)?).map_err(NotRead::NoText)
+}
+
+/// Reads a whole file without decoding it.
+pub fn read_bytes(path: &Path) -> Result<Vec<u8>, NotRead> {
+    std::fs::read(path).map_err(|e| NotRead::Io(told(&e)))
 }
 
 /// Why a text file was not read.
@@ -47,104 +51,13 @@ fn told(e: &io::Error) -> String {
     }
 }
 
-/// Bytes that are no text.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NoText {
-    /// Line and column of the first wrong byte, from 1.
-    pub at: Option<(usize, usize)>,
-    /// What is wrong.
-    pub why: String,
-}
-
-impl std::fmt::Display for NoText {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.why)
-    }
-}
-
-/// The text of a file's bytes, without a byte-order mark, its lines ended as everywhere.
-pub fn decode(bytes: Vec<u8>) -> Result<String, NoText> {
-    let text = characters(bytes)?;
-    // Old Macs end lines so, and some programs still do: a comment would have no end.
-    let old = text.contains('\r') && !text.contains('\n');
-    Ok(if old { text.replace('\r', "\n") } else { text })
-}
-
-fn characters(bytes: Vec<u8>) -> Result<String, NoText> {
-    if let Some(order) = Order::of(&bytes) {
-        return order.decode(&bytes);
-    }
-    match String::from_utf8(bytes) {
-        Ok(text) if text.starts_with(MARK) => Ok(text[MARK.len()..].to_owned()),
-        Ok(text) => Ok(text),
-        Err(e) => {
-            let (at, bytes) = (e.utf8_error().valid_up_to(), e.as_bytes());
-            let before = String::from_utf8_lossy(&bytes[..at]);
-            let why = match before.starts_with(MARK) || bytes[at..].iter().take(400).all(|b| *b != 0) {
-                true => "is not UTF-8 text; save the file as UTF-8",
-                false => "is not text",
-            };
-            Err(NoText { at: Some(place(&before)), why: format!("the byte 0x{:02X} {why}", bytes[at]) })
-        }
-    }
-}
-
-/// Line and column of what stands behind a text.
-fn place(before: &str) -> (usize, usize) {
-    let line = before.rsplit('\n').next().unwrap_or_default();
-    (before.matches('\n').count() + 1, line.trim_start_matches(MARK).chars().count() + 1)
-}
-
-/// Which byte of a unit of UTF-16 comes first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Order {
-    Little,
-    Big,
-}
-
-impl Order {
-    /// Of bytes that are UTF-16: with its mark, or with every other byte of the first two characters zero, as ASCII is.
-    fn of(bytes: &[u8]) -> Option<Order> {
-        match *bytes {
-            // UTF-32, which nobody saves.
-            [0xff, 0xfe, 0, 0, ..] => None,
-            [0xff, 0xfe, ..] => Some(Order::Little),
-            [0xfe, 0xff, ..] => Some(Order::Big),
-            [a, 0, b, 0, ..] if a != 0 && b != 0 => Some(Order::Little),
-            [0, a, 0, b, ..] if a != 0 && b != 0 => Some(Order::Big),
-            _ => None,
-        }
-    }
-
-    fn decode(self, bytes: &[u8]) -> Result<String, NoText> {
-        let (pairs, rest) = bytes.as_chunks::<2>();
-        let units = pairs.iter().map(|pair| match self {
-            Order::Little => u16::from_le_bytes(*pair),
-            Order::Big => u16::from_be_bytes(*pair),
-        });
-        let mut text = String::with_capacity(bytes.len() / 2);
-        for c in char::decode_utf16(units) {
-            let Ok(c) = c else {
-                let why = "half a character stands here; the file is UTF-16 and damaged".to_owned();
-                return Err(NoText { at: Some(place(&text)), why });
-            };
-            text.push(c);
-        }
-        if !rest.is_empty() {
-            let why = "the file is UTF-16 and cut off in the middle of a character".to_owned();
-            return Err(NoText { at: Some(place(&text)), why });
-        }
-        Ok(text.strip_prefix(MARK).map(str::to_owned).unwrap_or(text))
-    }
-}
-
 /// A text file that is read line by line. Only UTF-16 is held in memory as a whole.
 pub fn open(path: &Path) -> Result<Box<dyn BufRead>, NotRead> {
     let error = |e: io::Error| NotRead::Io(told(&e));
     let mut file = io::BufReader::new(std::fs::File::open(path).map_err(error)?);
     let mut start = Vec::new();
     file.by_ref().take(4).read_to_end(&mut start).map_err(error)?;
-    if Order::of(&start).is_some() {
+    if is_utf16(&start) {
         file.read_to_end(&mut start).map_err(error)?;
         return Ok(Box::new(Cursor::new(decode(start).map_err(NotRead::NoText)?)));
     }

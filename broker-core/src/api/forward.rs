@@ -17,9 +17,9 @@ use wire::messages::{CreateTopicsRequest, EnvelopeRequest, EnvelopeResponse};
 use wire::sorted::{SortedMap, SortedSet};
 use wire::{ApiKey, Message, Reader, Rope};
 
+use super::error::ApiError;
 use super::error_response::fail;
 use crate::config::NodeConfig;
-use crate::controller::ApiError;
 use crate::ctx::Ctx;
 use crate::lifecycle::{Attempt, Next};
 use crate::metadata::MetadataImage;

@@ -7,6 +7,7 @@
 
 pub mod cluster;
 pub mod configs;
+pub mod error;
 pub mod error_response;
 pub mod forward;
 pub mod incoming;

@@ -6,7 +6,7 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use crate::quota::replication::is_valid_list;
+use super::quota::is_valid_list;
 
 /// The type of a setting, as DescribeConfigs (version 3 and later) tells it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

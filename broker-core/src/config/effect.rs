@@ -5,8 +5,7 @@
 //! tiered storage and share groups, which Kafka ignores as long as nobody switches these on.
 
 use super::listeners::protocols;
-use super::{node_key, topic_key};
-use crate::coordinator::group::consumer::assignor::Assignor;
+use super::{Assignor, node_key, topic_key};
 
 /// A setting, the values that are carried out beside its default, and what is missing.
 type Missing = (&'static str, &'static [&'static str], &'static str);

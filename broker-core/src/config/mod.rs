@@ -5,6 +5,7 @@
 //! What can change while a node runs (KIP-226: topic, broker and cluster-wide overrides) is not in [`NodeConfig`] but is
 //! resolved over it by [`Dynamic`].
 
+mod assignor;
 mod check;
 mod def;
 mod dynamic;
@@ -12,6 +13,7 @@ mod effect;
 mod index;
 mod listeners;
 mod node_keys;
+pub mod quota;
 mod topic_keys;
 
 use alloc::format;
@@ -22,6 +24,7 @@ use alloc::vec::Vec;
 use wire::drive::{Endpoint, Nanos};
 use wire::sorted::SortedMap;
 
+pub use assignor::Assignor;
 pub use def::{Check, ConfigKey, InvalidValue, Kind, Update, Value};
 pub use dynamic::{
     ConfigSource, Described, Dynamic, Overrides, Synonym, validate_broker_override, validate_topic,
@@ -34,7 +37,7 @@ pub use topic_keys::TOPIC_KEYS;
 
 use crate::io::Listener;
 use crate::mutant::Mutants;
-use crate::quota::rate::Samples;
+use quota::Samples;
 
 /// A setting of a node, by name.
 pub fn node_key(name: &str) -> Option<&'static ConfigKey> {

@@ -2,7 +2,7 @@
 //! the node runs. Sorted by name, as `kafka-configs --describe --all` prints it.
 
 use super::def::{Check, ConfigKey, Kind, Update, hidden, key};
-use crate::quota::replication::{FOLLOWER_RATE, LEADER_RATE};
+use super::quota::{FOLLOWER_RATE, LEADER_RATE};
 
 /// The settings of a node, sorted by name.
 #[rustfmt::skip]

@@ -1,7 +1,7 @@
 //! Every setting of a topic in Kafka 4.3, and the node's setting that gives its default (`ServerTopicConfigSynonyms`).
 
 use super::def::{Check, ConfigKey, Kind, Update};
-use crate::quota::replication::{FOLLOWER_REPLICAS, LEADER_REPLICAS};
+use super::quota::{FOLLOWER_REPLICAS, LEADER_REPLICAS};
 
 const fn key(
     name: &'static str,

@@ -14,10 +14,10 @@ use wire::records::{
 use wire::sorted::SortedSet;
 
 use super::Outcome;
-use super::error::ApiError;
 use super::heartbeat::{BrokerControlState, Heartbeat};
 use super::replication::Affected;
 use super::state::{Env, State};
+use crate::api::error::ApiError;
 use crate::event::{ChangeReason, FenceReason};
 use crate::metadata::{FeatureRange, directory, feature};
 use crate::mutant::Mutant;

@@ -14,9 +14,9 @@ use wire::records::{ClearElrRecord, ConfigRecord, MetadataRecord};
 use wire::sorted::{SortedMap, SortedSet};
 
 use super::Outcome;
-use super::error::{ApiError, code_and_text, owned};
 use super::state::{Env, State};
 use super::topics::validate_topic_name;
+use crate::api::error::{ApiError, code_and_text, owned};
 use crate::config::{
     Kind, NodeConfig, node_key, topic_key, validate_broker_override, validate_topic, validate_topic_values,
 };

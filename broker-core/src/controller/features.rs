@@ -8,8 +8,8 @@ use wire::messages::*;
 use wire::records::{FeatureLevelRecord, MetadataRecord};
 
 use super::Outcome;
-use super::error::{ApiError, owned};
 use super::state::{Env, State};
+use crate::api::error::{ApiError, owned};
 use crate::metadata::{FeatureRange, feature};
 
 /// Which way a feature may go (`FeatureUpdate.UpgradeType`).

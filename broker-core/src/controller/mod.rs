@@ -21,7 +21,6 @@
 pub mod bootstrap;
 mod cluster_control;
 mod configs;
-mod error;
 mod features;
 pub mod heartbeat;
 pub mod index;
@@ -47,11 +46,10 @@ use wire::records::{MetadataRecord, NoOpRecord};
 use wire::{ApiKey, ErrorCode, Rope};
 
 pub use self::cluster_control::PRODUCER_ID_BLOCK_SIZE;
-pub use self::error::ApiError;
-pub(crate) use self::error::owned;
 pub use self::metadata_log::MetadataLog;
 use self::state::{Env, State};
 pub use self::topics::validate_topic_name;
+use crate::api::error::ApiError;
 use crate::api::error_response::{error_response, fail};
 use crate::config::{Dynamic, NodeConfig};
 use crate::ctx::Ctx;

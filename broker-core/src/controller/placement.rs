@@ -43,6 +43,9 @@ pub enum PlacementError {
     /// Nobody could lead.
     #[error("All brokers are currently fenced.")]
     AllFenced,
+    /// Every replica that was placed is fenced or shutting down. The controller finds this after [`place`].
+    #[error("All brokers are currently fenced or in controlled shutdown.")]
+    NoActiveReplica,
 }
 
 /// Draws a number below `bound`.

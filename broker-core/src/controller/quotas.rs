@@ -14,8 +14,9 @@ use wire::records::{ClientQuotaRecord, MetadataRecord};
 use wire::sorted::SortedMap;
 
 use super::Outcome;
-use super::error::{ApiError, code_and_text, owned};
 use super::state::State;
+use crate::api::error::{ApiError, code_and_text};
+use crate::api::error_response::entry_of;
 use crate::metadata::QuotaEntity;
 
 /// The values that a quota takes.
@@ -77,18 +78,6 @@ impl State {
             }
         }
         Ok(())
-    }
-}
-
-/// The entry of an answer that is about an entry of the request, without an error.
-pub(crate) fn entry_of(entry: &EntryData<'_>) -> alter_client_quotas_response::EntryData<'static> {
-    let part = |part: &EntityData<'_>| alter_client_quotas_response::EntityData {
-        entity_type: owned(&part.entity_type),
-        entity_name: part.entity_name.as_deref().map(owned),
-    };
-    alter_client_quotas_response::EntryData {
-        entity: entry.entity.iter().map(part).collect(),
-        ..Default::default()
     }
 }
 

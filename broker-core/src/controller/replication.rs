@@ -10,9 +10,9 @@ use wire::records::MetadataRecord;
 use wire::sorted::SortedSet;
 
 use super::Outcome;
-use super::error::{ApiError, code_and_text, owned};
 use super::partition_change::Election;
 use super::state::{Env, State};
+use crate::api::error::{ApiError, code_and_text, owned};
 use crate::config::NodeConfig;
 use crate::event::ChangeReason;
 use crate::metadata::{

@@ -10,11 +10,11 @@ use wire::drive::{Instant, Now};
 use wire::records::MetadataRecord;
 use wire::sorted::{SortedMap, SortedSet};
 
-use super::error::ApiError;
 use super::heartbeat::HeartbeatManager;
 use super::index::PartitionIndex;
 use super::partition_change::PartitionChange;
 use super::placement::UsableBroker;
+use crate::api::error::ApiError;
 use crate::config::{Dynamic, NodeConfig};
 use crate::ctx::Rng;
 use crate::metadata::{

@@ -16,10 +16,10 @@ use wire::sorted::{SortedMap, SortedSet};
 
 use super::Outcome;
 use super::configs::ConfigOp;
-use super::error::{ApiError, code_and_text, owned};
-use super::placement::place;
+use super::placement::{PlacementError, place};
 use super::replication::active_of;
 use super::state::{Env, State, has_collision_chars, unify_collision_chars};
+use crate::api::error::{ApiError, code_and_text, owned};
 use crate::config::{Dynamic, NodeConfig, Overrides};
 use crate::event::ChangeReason;
 use crate::metadata::{ConfigKey, PartitionRegistration, Replicas, TopicIdPartition};
@@ -147,7 +147,7 @@ impl State {
             n => n,
         };
         self.place_partitions(env, partitions, replication_factor)
-            .map_err(|why| cannot_replicate(replication_factor, &why))
+            .map_err(|why| cannot_replicate(replication_factor, why))
     }
 
     /// Places partitions. The error is what follows `Unable to replicate the partition N time(s): `.
@@ -156,17 +156,14 @@ impl State {
         env: &mut Env<'_>,
         partitions: i32,
         replication_factor: i16,
-    ) -> Result<Vec<PartitionRegistration>, String> {
+    ) -> Result<Vec<PartitionRegistration>, PlacementError> {
         // One request must not fill the memory. One more than can be written is enough for the whole to be refused.
         let partitions = (partitions as usize).min(MAX_RECORDS_PER_USER_OP + 1);
         let brokers = self.usable_brokers();
         let mut draw = |bound| env.draw(bound);
-        let placed = place(partitions, i32::from(replication_factor), &brokers, &mut draw);
-        let placed = placed.map_err(|e| e.to_string())?;
-        let register = |replicas: Replicas| {
-            self.registration(replicas)
-                .ok_or_else(|| "All brokers are currently fenced or in controlled shutdown.".to_string())
-        };
+        let placed = place(partitions, i32::from(replication_factor), &brokers, &mut draw)?;
+        let register =
+            |replicas: Replicas| self.registration(replicas).ok_or(PlacementError::NoActiveReplica);
         placed.into_iter().map(register).collect()
     }
 
@@ -435,9 +432,9 @@ impl State {
             }
             None => {
                 let placed = self.place_partitions(env, additional, replication_factor as i16);
-                placed.map_err(|why| match why.starts_with("All brokers are currently fenced or") {
-                    true => cannot_replicate(replication_factor as i16, &why),
-                    false => ApiError::new(ErrorCode::INVALID_REPLICATION_FACTOR, why),
+                placed.map_err(|why| match why {
+                    PlacementError::NoActiveReplica => cannot_replicate(replication_factor as i16, why),
+                    _ => ApiError::new(ErrorCode::INVALID_REPLICATION_FACTOR, why.to_string()),
                 })?
             }
         };
@@ -457,7 +454,7 @@ fn bounded(records: Vec<MetadataRecord>) -> Result<Vec<MetadataRecord>, ApiError
     Err(ApiError::new(ErrorCode::POLICY_VIOLATION, text))
 }
 
-fn cannot_replicate(replication_factor: i16, why: &str) -> ApiError {
+fn cannot_replicate(replication_factor: i16, why: PlacementError) -> ApiError {
     let text = format!("Unable to replicate the partition {replication_factor} time(s): {why}");
     ApiError::new(ErrorCode::INVALID_REPLICATION_FACTOR, text)
 }

@@ -153,37 +153,6 @@ pub fn parse_clean_shutdown(bytes: &[u8]) -> Option<i64> {
     value[..end].parse().ok()
 }
 
-/// Parses Java properties, as far as Kafka's files need it: `key=value` lines, `#` and `!` comments, escapes.
-pub fn parse_properties(bytes: &[u8]) -> Result<SortedMap<String, String>, CheckpointError> {
-    let text = core::str::from_utf8(bytes).map_err(|_| CheckpointError::Encoding)?;
-    let mut properties = SortedMap::new();
-    for line in text.lines().map(str::trim_start) {
-        if line.is_empty() || line.starts_with(['#', '!']) {
-            continue;
-        }
-        let split = line.char_indices().scan(false, |escaped, (i, c)| {
-            let ends = !*escaped && matches!(c, '=' | ':' | ' ' | '\t');
-            *escaped = c == '\\' && !*escaped;
-            Some((i, ends))
-        });
-        let end = split.filter(|&(_, ends)| ends).map(|(i, _)| i).next().unwrap_or(line.len());
-        let value = line[end..].trim_start();
-        let value = value.strip_prefix(['=', ':']).unwrap_or(value).trim_start();
-        properties.insert(unescape(&line[..end]), unescape(value));
-    }
-    Ok(properties)
-}
-
-fn unescape(text: &str) -> String {
-    let mut plain = String::with_capacity(text.len());
-    let mut chars = text.chars();
-    while let Some(c) = chars.next() {
-        let next = if c == '\\' { chars.next() } else { Some(c) };
-        plain.extend(next);
-    }
-    plain
-}
-
 /// The text of `meta.properties` (version 1).
 pub fn meta_properties_text(cluster_id: &str, node_id: i32, directory_id: Uuid) -> String {
     alloc::format!(
@@ -240,12 +209,12 @@ mod tests {
         assert_eq!(parse_clean_shutdown(b""), None);
 
         let kafkas = b"#\n#Fri Nov 20 21:24:03 UTC 2026\nnode.id=1\ndirectory.id=wsvgy2wu-yYpHLVo713HPQ\nversion=1\ncluster.id=a\\=b\n";
-        let properties = parse_properties(kafkas).unwrap();
+        let properties = wire::properties::load(kafkas).unwrap();
         assert_eq!(properties["node.id"], "1");
         assert_eq!(properties["cluster.id"], "a=b");
         let directory = Uuid::parse(&properties["directory.id"]).unwrap();
         assert_eq!(
-            parse_properties(meta_properties_text("a=b", 1, directory).as_bytes()).unwrap(),
+            wire::properties::load(meta_properties_text("a=b", 1, directory).as_bytes()).unwrap(),
             properties
         );
     }

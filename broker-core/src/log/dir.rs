@@ -118,7 +118,7 @@ fn capped_name(topic: &str, partition: &str, unique: Uuid, kind: &str) -> String
 fn read_meta(path: &str, disk: &mut dyn Disk) -> Result<SortedMap<String, String>, LogError> {
     let path = alloc::format!("{path}/{}", checkpoint::META_PROPERTIES);
     let Some(bytes) = read_optional(disk, &path)? else { return Ok(SortedMap::new()) };
-    checkpoint::parse_properties(&bytes).map_err(|why| LogError::Malformed { path, why: why.to_string() })
+    wire::properties::load(&bytes).map_err(|why| LogError::Malformed { path, why: why.to_string() })
 }
 
 impl LogDir {
@@ -257,7 +257,7 @@ impl LogDir {
         directory_id: Uuid,
     ) -> Ticket {
         let text = checkpoint::meta_properties_text(cluster_id, node_id, directory_id);
-        self.meta = checkpoint::parse_properties(text.as_bytes()).expect("own text");
+        self.meta = wire::properties::load(text.as_bytes()).expect("own text");
         self.write(disk, checkpoint::META_PROPERTIES, text)
     }
 

@@ -11,8 +11,9 @@ use wire::ApiKey;
 use wire::drive::{Instant, Nanos};
 
 use super::limits::{ANONYMOUS, Limits, Tags};
-use super::rate::{Bound, Rate, Samples, TokenBucket};
+use super::rate::{Bound, Rate, TokenBucket};
 use crate::config::NodeConfig;
+use crate::config::quota::Samples;
 use crate::metadata::ClientQuotasImage;
 
 /// What was not used for so long is forgotten.

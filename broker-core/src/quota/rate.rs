@@ -8,26 +8,7 @@ use alloc::vec::Vec;
 
 use wire::drive::{Instant, Nanos};
 
-/// How many samples there are, and how long each lasts: `quota.window.num` and `quota.window.size.seconds`, or the same
-/// of replication and of `alter.log.dirs`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Samples {
-    /// So many.
-    pub num: u32,
-    /// Each covers so many seconds.
-    pub seconds: u32,
-}
-
-impl Samples {
-    fn length_ms(self) -> u64 {
-        u64::from(self.seconds) * 1000
-    }
-
-    /// From this age on a sample does not count.
-    fn expire_ms(self) -> u64 {
-        u64::from(self.num) * self.length_ms()
-    }
-}
+use crate::config::quota::Samples;
 
 /// What a rate may be at most, per second, in millionths. It is never zero.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

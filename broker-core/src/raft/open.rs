@@ -33,7 +33,7 @@ pub(super) fn read_election_state(
     let path = format!("{dir}/{FILE_NAME}");
     match disk.read_file(&path) {
         Ok(bytes) => {
-            let text = core::str::from_utf8(&bytes).map_err(|_| QuorumStateError("not UTF-8".to_string()))?;
+            let text = core::str::from_utf8(&bytes).map_err(|_| QuorumStateError::Encoding)?;
             Ok(Some(ElectionState::parse(text)?))
         }
         Err(DiskError::NotFound) => Ok(None),

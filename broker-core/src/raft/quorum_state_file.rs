@@ -6,6 +6,7 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::fmt::Write;
+use serde_json::Value;
 use wire::Uuid;
 
 use super::voters::ReplicaKey;
@@ -28,8 +29,30 @@ pub struct ElectionState {
 
 /// Why a quorum-state file cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("quorum-state is not what a node writes: {0}")]
-pub struct QuorumStateError(pub String);
+pub enum QuorumStateError {
+    /// The file is not UTF-8.
+    #[error("{INVALID}: not UTF-8")]
+    Encoding,
+    /// The file is not JSON.
+    #[error("{INVALID}: invalid JSON at line {line}, column {column}")]
+    Syntax {
+        /// The line, counted from 1.
+        line: usize,
+        /// The column, counted from 1; 0 in an empty line.
+        column: usize,
+    },
+    /// A required field is missing, or is not a 32-bit integer.
+    #[error("{INVALID}: `{0}` is missing or no number")]
+    Field(&'static str),
+    /// `data_version` is neither 0 nor 1.
+    #[error("{INVALID}: unknown data_version {0}")]
+    Version(i32),
+    /// `votedDirectoryId` is not a UUID.
+    #[error("{INVALID}: votedDirectoryId `{0}` is no id")]
+    DirectoryId(String),
+}
+
+const INVALID: &str = "quorum-state is not what a node writes";
 
 impl ElectionState {
     /// The text of the file at a kraft.version.
@@ -57,147 +80,29 @@ impl ElectionState {
 
     /// Reads either version. Unknown fields are passed over, as Kafka's reader does.
     pub fn parse(text: &str) -> Result<ElectionState, QuorumStateError> {
-        let mut parser = Parser { rest: text.trim() };
-        let fields = parser.object()?;
-        if !parser.rest.is_empty() {
-            return Err(QuorumStateError(format!("`{}` follows the object", parser.rest)));
-        }
-        let version = fields.number("data_version")?;
+        let syntax = |e: serde_json::Error| QuorumStateError::Syntax { line: e.line(), column: e.column() };
+        let json: Value = text.parse().map_err(syntax)?;
+        let version = integer(&json, "data_version")?;
         if !(0..=1).contains(&version) {
-            return Err(QuorumStateError(format!("unknown data_version {version}")));
+            return Err(QuorumStateError::Version(version));
         }
-        let id = |name| fields.number(name).map(|id| (id >= 0).then_some(id as i32));
-        let directory = match fields.text("votedDirectoryId") {
-            Some(text) => Uuid::parse(text)
-                .ok_or_else(|| QuorumStateError(format!("votedDirectoryId `{text}` is no id")))?,
+        let id = |name| integer(&json, name).map(|id| (id >= 0).then_some(id));
+        let directory = match json["votedDirectoryId"].as_str() {
+            Some(text) => Uuid::parse(text).ok_or_else(|| QuorumStateError::DirectoryId(text.to_string()))?,
             None => Uuid::ZERO,
         };
+        let voters = json["currentVoters"].as_array().into_iter().flatten();
         Ok(ElectionState {
-            epoch: fields.number("leaderEpoch")? as i32,
+            epoch: integer(&json, "leaderEpoch")?,
             leader: id("leaderId")?,
             voted: id("votedId")?.map(|id| ReplicaKey::new(id, directory)),
-            voters: fields.voters()?,
+            voters: voters.map(|voter| integer(voter, "voterId")).collect::<Result<_, _>>()?,
         })
     }
 }
 
-enum Value<'a> {
-    Number(i64),
-    Text(&'a str),
-    List(Vec<Fields<'a>>),
-}
-
-struct Fields<'a>(Vec<(&'a str, Value<'a>)>);
-
-impl<'a> Fields<'a> {
-    fn value(&self, name: &str) -> Option<&Value<'a>> {
-        self.0.iter().find(|(key, _)| *key == name).map(|(_, value)| value)
-    }
-
-    fn number(&self, name: &str) -> Result<i64, QuorumStateError> {
-        match self.value(name) {
-            Some(Value::Number(number)) if i32::try_from(*number).is_ok() => Ok(*number),
-            _ => Err(QuorumStateError(format!("`{name}` is missing or no number"))),
-        }
-    }
-
-    fn text(&self, name: &str) -> Option<&'a str> {
-        match self.value(name) {
-            Some(Value::Text(text)) => Some(text),
-            _ => None,
-        }
-    }
-
-    fn voters(&self) -> Result<Vec<i32>, QuorumStateError> {
-        match self.value("currentVoters") {
-            Some(Value::List(list)) => {
-                list.iter().map(|voter| voter.number("voterId").map(|id| id as i32)).collect()
-            }
-            _ => Ok(Vec::new()),
-        }
-    }
-}
-
-/// Reads the little of JSON that this file uses: objects, lists of objects, integers, strings without escapes.
-struct Parser<'a> {
-    rest: &'a str,
-}
-
-impl<'a> Parser<'a> {
-    fn object(&mut self) -> Result<Fields<'a>, QuorumStateError> {
-        self.expect('{')?;
-        let mut fields = Vec::new();
-        if self.skip('}') {
-            return Ok(Fields(fields));
-        }
-        loop {
-            let key = self.string()?;
-            self.expect(':')?;
-            fields.push((key, self.value()?));
-            if self.skip('}') {
-                return Ok(Fields(fields));
-            }
-            self.expect(',')?;
-        }
-    }
-
-    fn value(&mut self) -> Result<Value<'a>, QuorumStateError> {
-        self.rest = self.rest.trim_start();
-        match self.rest.chars().next() {
-            Some('"') => Ok(Value::Text(self.string()?)),
-            Some('[') => Ok(Value::List(self.list()?)),
-            _ => Ok(Value::Number(self.number()?)),
-        }
-    }
-
-    fn list(&mut self) -> Result<Vec<Fields<'a>>, QuorumStateError> {
-        self.expect('[')?;
-        let mut items = Vec::new();
-        if self.skip(']') {
-            return Ok(items);
-        }
-        loop {
-            items.push(self.object()?);
-            if self.skip(']') {
-                return Ok(items);
-            }
-            self.expect(',')?;
-        }
-    }
-
-    fn string(&mut self) -> Result<&'a str, QuorumStateError> {
-        self.expect('"')?;
-        let end = self.rest.find('"').ok_or_else(|| QuorumStateError("a string has no end".to_string()))?;
-        let text = &self.rest[..end];
-        self.rest = &self.rest[end + 1..];
-        Ok(text)
-    }
-
-    fn number(&mut self) -> Result<i64, QuorumStateError> {
-        let end = self.rest.find(|c: char| !(c.is_ascii_digit() || c == '-')).unwrap_or(self.rest.len());
-        let (digits, rest) = self.rest.split_at(end);
-        self.rest = rest;
-        digits.parse().map_err(|_| QuorumStateError(format!("`{digits}` is no number")))
-    }
-
-    fn skip(&mut self, wanted: char) -> bool {
-        self.rest = self.rest.trim_start();
-        match self.rest.strip_prefix(wanted) {
-            Some(rest) => {
-                self.rest = rest;
-                true
-            }
-            None => false,
-        }
-    }
-
-    fn expect(&mut self, wanted: char) -> Result<(), QuorumStateError> {
-        if self.skip(wanted) {
-            return Ok(());
-        }
-        let found = self.rest.chars().next().map_or("the end".to_string(), |c| format!("`{c}`"));
-        Err(QuorumStateError(format!("expected `{wanted}`, found {found}")))
-    }
+fn integer(object: &Value, name: &'static str) -> Result<i32, QuorumStateError> {
+    object[name].as_i64().and_then(|number| number.try_into().ok()).ok_or(QuorumStateError::Field(name))
 }
 
 #[cfg(test)]
@@ -247,19 +152,21 @@ mod tests {
 
     #[test]
     fn damage_is_an_error_with_a_reason() {
+        use QuorumStateError::{DirectoryId, Field, Syntax, Version};
         let cases = [
-            ("", "expected `{`, found the end"),
-            ("{", "expected `\"`, found the end"),
-            ("{}", "`data_version` is missing or no number"),
-            (r#"{"data_version":2}"#, "unknown data_version 2"),
-            (r#"{"data_version":0,"leaderEpoch":99999999999}"#, "`leaderEpoch` is missing or no number"),
-            (r#"{"data_version":0"#, "expected `,`, found the end"),
-            (r#"{"data_version":x}"#, "`` is no number"),
-            (r#"{"data_version":0} trailing"#, "` trailing` follows the object"),
-            (r#"{"data_version":1,"votedDirectoryId":"?"}"#, "votedDirectoryId `?` is no id"),
+            ("", Syntax { line: 1, column: 0 }),
+            ("{", Syntax { line: 1, column: 1 }),
+            ("{}", Field("data_version")),
+            ("[]", Field("data_version")),
+            (r#"{"data_version":2}"#, Version(2)),
+            (r#"{"data_version":0,"leaderEpoch":99999999999}"#, Field("leaderEpoch")),
+            (r#"{"data_version":0"#, Syntax { line: 1, column: 17 }),
+            (r#"{"data_version":x}"#, Syntax { line: 1, column: 17 }),
+            (r#"{"data_version":0} trailing"#, Syntax { line: 1, column: 20 }),
+            (r#"{"data_version":1,"votedDirectoryId":"?"}"#, DirectoryId("?".to_string())),
         ];
-        for (text, why) in cases {
-            assert_eq!(ElectionState::parse(text), Err(QuorumStateError(why.to_string())), "{text}");
+        for (text, error) in cases {
+            assert_eq!(ElectionState::parse(text), Err(error), "{text}");
         }
         let whole = r#"{"leaderId":1,"leaderEpoch":4,"votedId":2,"votedDirectoryId":"AAAAAAAAAAAAAAAAAAAAAQ","data_version":1}"#;
         for cut in 0..whole.len() {

@@ -7,10 +7,11 @@ use alloc::string::String;
 use alloc::sync::Arc;
 
 use super::ReplicaManager;
+use crate::config::quota::{FOLLOWER_REPLICAS, LEADER_REPLICAS, lists};
 use crate::config::{Dynamic, NodeConfig};
 use crate::log::LogConfig;
 use crate::metadata::MetadataImage;
-use crate::quota::replication::{FOLLOWER_REPLICAS, LEADER_REPLICAS, Throttled, lists};
+use crate::quota::replication::Throttled;
 
 /// The settings of a topic that its replicas on this broker go by.
 #[derive(Clone, Debug)]

@@ -21,9 +21,9 @@ use super::fetch::{FetchKind, FetchOp, Read};
 use super::partition::PartitionIx;
 use super::session::{Entry, INVALID_SESSION_ID, SetIx};
 use crate::config::Dynamic;
+use crate::config::quota::{FOLLOWER_RATE, LEADER_RATE};
 use crate::ctx::Ctx;
 use crate::metadata::MetadataImage;
-use crate::quota::replication::{FOLLOWER_RATE, LEADER_RATE};
 
 impl ReplicaManager {
     /// Takes the rates that are in force.

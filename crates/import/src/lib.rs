@@ -93,6 +93,15 @@ fn form(source: &Source<'_>) -> Form {
     if ends(&[".properties"]) || assigns(first) { Form::Properties } else { Form::Compose }
 }
 
+/// Decodes a file for [`Source::text`]. Only a properties file may be ISO-8859-1.
+pub fn decode(name: &str, bytes: &[u8]) -> Result<String, wire::text::NoText> {
+    let text = wire::properties::decode(bytes)?;
+    match form(&Source { name, text: &text }) {
+        Form::Properties => Ok(text),
+        Form::Compose | Form::Environment => wire::text::decode(bytes.to_vec()),
+    }
+}
+
 /// The files that a compose file refers to, as it names them: `env_file`, and `file` of `extends`. One that cannot be
 /// read names none; [`import`] says why.
 pub fn referred(source: &Source<'_>) -> Vec<String> {

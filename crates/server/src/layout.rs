@@ -120,9 +120,11 @@ fn find(dir: &Path) -> Result<Found, UpError> {
 
 /// The cluster's id in a node's `meta.properties`; `None` if it was never formatted.
 fn cluster_of(node: &Path) -> std::io::Result<Option<String>> {
-    match fs::read_to_string(node.join("meta.properties")) {
-        Ok(text) => {
-            Ok(text.lines().find_map(|line| line.strip_prefix("cluster.id=")).map(|id| id.trim().to_owned()))
+    match fs::read(node.join("meta.properties")) {
+        Ok(bytes) => {
+            let meta =
+                wire::properties::load(&bytes).map_err(|e| std::io::Error::new(ErrorKind::InvalidData, e))?;
+            Ok(meta.get("cluster.id").map(|id| id.trim().to_owned()))
         }
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         Err(error) => Err(error),

@@ -3,11 +3,16 @@
 use alloc::string::String;
 use core::fmt;
 
+use base64::engine::general_purpose::{GeneralPurpose, NO_PAD};
+use base64::{Engine, alphabet};
+
 /// A 16-byte id of a topic, a log directory, an incarnation or a cluster.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Uuid(pub [u8; 16]);
 
-const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+/// Like Java's decoder, it ignores the four unused bits of the last character.
+static BASE64: GeneralPurpose =
+    GeneralPurpose::new(&alphabet::URL_SAFE, NO_PAD.with_decode_allow_trailing_bits(true));
 
 impl Uuid {
     /// `AAAAAAAAAAAAAAAAAAAAAA`: absent.
@@ -31,20 +36,8 @@ impl Uuid {
 
     /// Parses the 22 characters of Kafka's text form.
     pub fn parse(text: &str) -> Option<Uuid> {
-        let text = text.as_bytes();
-        if text.len() != 22 {
-            return None;
-        }
-        let mut value: u128 = 0;
-        for (i, &c) in text.iter().enumerate() {
-            let six = ALPHABET.iter().position(|&a| a == c)? as u128;
-            if i == 21 {
-                value = (value << 2) | (six >> 4);
-            } else {
-                value = (value << 6) | six;
-            }
-        }
-        Some(Uuid(value.to_be_bytes()))
+        let mut bytes = [0; 16];
+        (BASE64.decode_slice(text, &mut bytes) == Ok(bytes.len())).then_some(Uuid(bytes))
     }
 
     /// The 22 characters of Kafka's text form.
@@ -55,12 +48,8 @@ impl Uuid {
 
 impl fmt::Display for Uuid {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let value = u128::from_be_bytes(self.0);
         let mut text = [0u8; 22];
-        for (i, c) in text.iter_mut().enumerate() {
-            let six = if i == 21 { (value << 4) & 0x3f } else { (value >> (122 - 6 * i)) & 0x3f };
-            *c = ALPHABET[six as usize];
-        }
+        BASE64.encode_slice(self.0, &mut text).expect("16 bytes are 22 characters");
         f.write_str(core::str::from_utf8(&text).expect("base64 is ASCII"))
     }
 }
@@ -83,6 +72,9 @@ mod tests {
         for text in ["Y-zRuohvTGaURLT-jvhfjg", "vq4XAys8R_-R3ouk3RglnA"] {
             assert_eq!(Uuid::parse(text).unwrap().to_string(), text);
         }
-        assert_eq!(Uuid::parse("short"), None);
+        assert_eq!(Uuid::parse("AAAAAAAAAAAAAAAAAAAAAf"), Some(Uuid::METADATA_TOPIC));
+        for end in ["", "A", "AAA", "AAAA", "AA==", "==", "A=", "+A", "A/", "A "] {
+            assert_eq!(Uuid::parse(&("A".repeat(20) + end)), None, "{end}");
+        }
     }
 }

@@ -95,9 +95,11 @@ fn read(path: &Path) -> Result<String, String> {
     if path == Path::new("-") {
         let mut bytes = Vec::new();
         std::io::stdin().lock().read_to_end(&mut bytes).map_err(|e| told(String::new(), e.to_string()))?;
-        return text::decode(bytes).map_err(|e| told(String::new(), e.to_string()));
+        return ::import::decode("-", &bytes).map_err(|e| told(String::new(), e.to_string()));
     }
-    text::read(path).map_err(|e| told(e.place(), e.to_string()))
+    let decode =
+        |bytes: Vec<u8>| ::import::decode(&path.to_string_lossy(), &bytes).map_err(text::NotRead::NoText);
+    text::read_bytes(path).and_then(decode).map_err(|e| told(e.place(), e.to_string()))
 }
 
 fn write(args: &ImportArgs, imported: &Imported) -> Result<(), String> {

@@ -55,19 +55,10 @@ fn number_and_unit(text: &str) -> Option<(f64, &str)> {
 
 /// `250us`, `10ms`, `5s`, `2m`, `1h`.
 pub fn duration(text: &str) -> Option<Duration> {
-    let (number, unit) = number_and_unit(text)?;
-    let ns = match unit {
-        "ns" => 1.0,
-        "us" => 1e3,
-        "ms" => 1e6,
-        "s" => 1e9,
-        "m" => 60e9,
-        "h" => 3600e9,
-        _ => return None,
-    };
-    let value = (number * ns).round();
-    // 2^53 ns are 104 days: beyond that a float no longer holds every nanosecond, and no run is that long.
-    (0.0..9.0e15).contains(&value).then_some(Duration(value as u64))
+    // The scenario format allows no sign and no exponent.
+    let (_, unit) = number_and_unit(text)?;
+    let is_plain = unit.bytes().all(|byte| byte.is_ascii_alphabetic());
+    wire::duration::parse(text).filter(|_| is_plain).map(|nanos| Duration(nanos.0))
 }
 
 /// A duration, or two with `..` between them, the first not the longer.

@@ -1,11 +1,19 @@
-//! Any server.properties: a node reads it, or says what is wrong.
+//! Any bytes as a properties file: the parser and a node's configuration accept them or return an error.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
 use server::single::Properties;
+use wire::properties;
 
 fuzz_target!(|data: &[u8]| {
-    if let Err(why) = Properties::from_text(data) {
-        assert!(!why.is_empty());
+    if let Ok(text) = properties::decode(data)
+        && let Ok(entries) = properties::parse(&text)
+    {
+        let lines = 1..=text.split(['\r', '\n']).count();
+        assert!(entries.iter().all(|entry| lines.contains(&entry.line)));
+        assert!(entries.is_sorted_by(|a, b| a.line < b.line));
+    }
+    if let Err(error) = Properties::from_text(data) {
+        assert!(!error.to_string().is_empty());
     }
 });

@@ -1,11 +1,11 @@
 //! From a request to the response that tells that it failed as a whole (`AbstractRequest.getErrorResponse`): each API
 //! says it in its own way, some for each thing that was asked for.
 
+use wire::messages::alter_client_quotas_request::{EntityData, EntryData};
 use wire::messages::*;
 use wire::{Reader, Rope, Uuid};
 
-use crate::controller::quotas::entry_of;
-use crate::controller::{ApiError, owned};
+use super::error::{ApiError, owned};
 use crate::ctx::Ctx;
 use crate::net::RequestToken;
 
@@ -139,6 +139,18 @@ fn error_of_each(request: &AnyRequest<'_>, error: &ApiError) -> Option<AnyRespon
         }
         _ => return None,
     })
+}
+
+/// The entry of an answer that is about an entry of the request, without an error.
+pub(crate) fn entry_of(entry: &EntryData<'_>) -> alter_client_quotas_response::EntryData<'static> {
+    let part = |part: &EntityData<'_>| alter_client_quotas_response::EntityData {
+        entity_type: owned(&part.entity_type),
+        entity_name: part.entity_name.as_deref().map(owned),
+    };
+    alter_client_quotas_response::EntryData {
+        entity: entry.entity.iter().map(part).collect(),
+        ..Default::default()
+    }
 }
 
 #[cfg(test)]

@@ -15,7 +15,7 @@ use crate::admin::{NodeInfo, Versions};
 
 const ABOUT: &str = "This tool helps to retrieve broker version information.";
 
-const OPTIONS: Help = Help(include_str!("help/kafka-broker-api-versions.txt"));
+const OPTIONS: Help = Help(super::help::BROKER_API_VERSIONS);
 
 pub(super) fn run(s: &mut Session<'_>) -> Ran {
     let options = Options::parse(OPTIONS, s.arguments())?;

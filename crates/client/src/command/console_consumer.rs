@@ -33,7 +33,7 @@ const LOGGER: &str = "org.apache.kafka.tools.consumer.ConsoleConsumer";
 
 const DEFAULT_FORMATTER: &str = "org.apache.kafka.tools.consumer.DefaultMessageFormatter";
 
-const OPTIONS: Help = Help(include_str!("help/kafka-console-consumer.txt"));
+const OPTIONS: Help = Help(super::help::CONSOLE_CONSUMER);
 
 /// Options that cannot go together: the older, and the newer.
 const RENAMED: [(&str, &str); 2] =

@@ -27,7 +27,7 @@ const ABOUT: &str = "This tool helps to read data from standard input and publis
 
 const LINE_READER: &str = "org.apache.kafka.tools.LineMessageReader";
 
-const OPTIONS: Help = Help(include_str!("help/kafka-console-producer.txt"));
+const OPTIONS: Help = Help(super::help::CONSOLE_PRODUCER);
 
 /// Settings of the producer with the option that gives each, and the tool's default.
 const MERGED: [(&str, &str, &str); 11] = [

@@ -22,7 +22,7 @@ use crate::net::sooner;
 
 const ABOUT: &str = "This tool is used to verify the consumer performance.";
 
-const OPTIONS: Help = Help(include_str!("help/kafka-consumer-perf-test.txt"));
+const OPTIONS: Help = Help(super::help::CONSUMER_PERF_TEST);
 
 /// The columns behind the times.
 const HEADER: &str = "data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec, rebalance.time.ms, fetch.time.ms, \

@@ -8,14 +8,14 @@ use wire::ErrorCode;
 use wire::sorted::SortedMap;
 
 use super::java::{DEFAULT_ROOM, hash_of_partition, hash_order};
-use super::json::Json;
+use super::json::{self, Value};
 use super::options::{Help, Options};
 use super::session::{Console, Exception, Ran, Session, result_of};
 use crate::event::TopicPartition;
 
 const ABOUT: &str = "This tool helps to delete records of the given partitions down to the specified offset.";
 
-const OPTIONS: Help = Help(include_str!("help/kafka-delete-records.txt"));
+const OPTIONS: Help = Help(super::help::DELETE_RECORDS);
 
 pub(super) fn run(s: &mut Session<'_>) -> Ran {
     let options = Options::parse(OPTIONS, s.arguments())?;
@@ -66,13 +66,13 @@ pub(super) fn malformed(text: impl Into<String>) -> Exception {
 }
 
 /// A field that has to be there.
-pub(super) fn field<'a>(object: &'a Json, name: &str) -> Result<&'a Json, Exception> {
+pub(super) fn field<'a>(object: &'a Value, name: &str) -> Result<&'a Value, Exception> {
     object.get(name).ok_or_else(|| malformed(format!("No such field exists: `{name}`")))
 }
 
 /// The version that a file says it has, which must be the only one that there is.
-pub(super) fn check_version(json: &Json) -> Result<(), Exception> {
-    match json.get("version").map_or(Some(1), Json::integer) {
+pub(super) fn check_version(json: &Value) -> Result<(), Exception> {
+    match json.get("version").map_or(Some(1), json::integer) {
         Some(1) => Ok(()),
         Some(other) => Err(bad_data(format!("Not supported version field value {other}"))),
         None => Err(malformed("Expected `Integer` value")),
@@ -80,16 +80,16 @@ pub(super) fn check_version(json: &Json) -> Result<(), Exception> {
 }
 
 fn offsets(text: &str) -> Result<SortedMap<TopicPartition, i64>, Exception> {
-    let json = Json::parse(text).ok_or_else(|| bad_data("The input string is not a valid JSON"))?;
+    let json = json::parse(text).ok_or_else(|| bad_data("The input string is not a valid JSON"))?;
     check_version(&json)?;
     let list = json.get("partitions").ok_or_else(|| bad_data("Missing partitions field"))?;
     let mut offsets = SortedMap::new();
     let mut twice: Vec<TopicPartition> = Vec::new();
-    for item in list.list().ok_or_else(|| malformed("Expected JSON array"))? {
-        let topic = field(item, "topic")?.text().ok_or_else(|| malformed("Expected `String` value"))?;
-        let number = field(item, "partition")?.integer();
+    for item in list.as_array().ok_or_else(|| malformed("Expected JSON array"))? {
+        let topic = field(item, "topic")?.as_str().ok_or_else(|| malformed("Expected `String` value"))?;
+        let number = json::integer(field(item, "partition")?);
         let number = number.ok_or_else(|| malformed("Expected `Integer` value"))?;
-        let offset = field(item, "offset")?.long().ok_or_else(|| malformed("Expected `Long` value"))?;
+        let offset = field(item, "offset")?.as_i64().ok_or_else(|| malformed("Expected `Long` value"))?;
         let partition = TopicPartition::new(topic, number);
         if offsets.insert(partition.clone(), offset).is_some() && !twice.contains(&partition) {
             twice.push(partition);

@@ -33,7 +33,7 @@ const ABOUT: &str =
 /// `POLL_TIMEOUT_MS`.
 const POLL_TIMEOUT: Nanos = Nanos::from_millis(60_000);
 
-const OPTIONS: Help = Help(include_str!("help/kafka-e2e-latency.txt"));
+const OPTIONS: Help = Help(super::help::E2E_LATENCY);
 
 const REQUIRED: [&str; 5] = ["bootstrap-server", "topic", "num-records", "producer-acks", "record-size"];
 

@@ -15,7 +15,7 @@ use crate::event::TopicPartition;
 
 const ABOUT: &str = "An interactive shell for getting topic-partition offsets.";
 
-const OPTIONS: Help = Help(include_str!("help/kafka-get-offsets.txt"));
+const OPTIONS: Help = Help(super::help::GET_OFFSETS);
 
 pub(super) fn run(s: &mut Session<'_>) -> Ran {
     execute(s).map_err(|stop| match stop {

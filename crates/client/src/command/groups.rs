@@ -11,7 +11,7 @@ use super::session::{Console, Exception, Ran, Session, Stop, got, result_of};
 
 const ABOUT: &str = "This tool helps to list groups of all types.";
 
-const OPTIONS: Help = Help(include_str!("help/kafka-groups.txt"));
+const OPTIONS: Help = Help(super::help::GROUPS);
 
 const TYPES: [&str; 4] = ["classic", "consumer", "share", "streams"];
 

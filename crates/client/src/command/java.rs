@@ -1,5 +1,4 @@
-//! What the tools owe to Java: the order in which a `HashMap` is walked, its random numbers, log lines, properties
-//! files.
+//! What the tools owe to Java: the order in which a `HashMap` is walked, its random numbers, log lines.
 //!
 //! Kafka's tools print several lists in the order of Java's hash maps. That order is a function of the keys, so a
 //! lab's output can be the same here, line by line.
@@ -8,8 +7,6 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
-
-use wire::sorted::SortedMap;
 
 use super::session::Exception;
 use crate::event::TopicPartition;
@@ -185,64 +182,6 @@ fn civil_date(days: i64) -> (i64, i64, i64) {
     (year_of_era + era * 400 + i64::from(month <= 2), month, day)
 }
 
-/// Reads a properties file: `key=value`, `key: value`, `key value`, `#` and `!` comments, lines that end in `\`.
-pub(super) fn properties(text: &str) -> SortedMap<String, String> {
-    let mut all = SortedMap::new();
-    let mut lines = text.lines();
-    while let Some(line) = lines.next() {
-        let line = line.trim_start();
-        if line.is_empty() || line.starts_with(['#', '!']) {
-            continue;
-        }
-        let mut logical = String::from(line);
-        while ends_in_escape(&logical) {
-            logical.pop();
-            logical.push_str(lines.next().unwrap_or("").trim_start());
-        }
-        let (key, value) = split_property(&logical);
-        all.insert(key, value);
-    }
-    all
-}
-
-fn ends_in_escape(line: &str) -> bool {
-    line.bytes().rev().take_while(|&byte| byte == b'\\').count() % 2 == 1
-}
-
-fn split_property(line: &str) -> (String, String) {
-    let mut escaped = false;
-    let end = line.char_indices().find(|&(_, c)| {
-        let ends = !escaped && matches!(c, '=' | ':' | ' ' | '\t');
-        escaped = c == '\\' && !escaped;
-        ends
-    });
-    let Some((end, _)) = end else { return (unescape(line), String::new()) };
-    let value = line[end..].trim_start();
-    let value = value.strip_prefix(['=', ':']).unwrap_or(value).trim_start();
-    (unescape(&line[..end]), unescape(value))
-}
-
-fn unescape(text: &str) -> String {
-    let mut plain = String::new();
-    let mut chars = text.chars();
-    while let Some(c) = chars.next() {
-        match (c, c == '\\') {
-            (_, true) => match chars.next() {
-                Some('t') => plain.push('\t'),
-                Some('n') => plain.push('\n'),
-                Some('r') => plain.push('\r'),
-                Some('u') => {
-                    let digits: String = chars.by_ref().take(4).collect();
-                    plain.extend(u32::from_str_radix(&digits, 16).ok().and_then(char::from_u32));
-                }
-                other => plain.extend(other),
-            },
-            (c, false) => plain.push(c),
-        }
-    }
-    plain
-}
-
 /// A table as `ToolsUtils.prettyPrintTable` prints it: columns as wide as their widest cell, a TAB after each.
 pub(super) fn table(header: &[&str], rows: &[Vec<String>]) -> String {
     let mut widths: Vec<usize> = header.iter().map(|title| title.chars().count()).collect();
@@ -357,13 +296,5 @@ mod tests {
         for (text, wall_ms) in cases {
             assert_eq!(wall_ms_of(text), wall_ms, "{text}");
         }
-    }
-
-    #[test]
-    fn properties_files() {
-        let text = "# a comment\n! another\n\na=1\n b : two words \nc\nd=1,\\\n   2\ne\\=f=g\\tt\\u0041\n";
-        let all = properties(text);
-        let pairs: Vec<(&str, &str)> = all.iter().map(|(k, v)| (k.as_str(), v.as_str())).collect();
-        assert_eq!(pairs, [("a", "1"), ("b", "two words "), ("c", ""), ("d", "1,2"), ("e=f", "g\ttA")]);
     }
 }

@@ -10,7 +10,7 @@ use wire::error::ErrorCode;
 use wire::sorted::SortedSet;
 
 use super::java::{DEFAULT_ROOM, hash_of_partition, hash_order};
-use super::json::Json;
+use super::json::{self, Value};
 use super::options::{Help, Options, cannot_parse};
 use super::session::{Console, Exception, Ran, Session, Stop, result_of};
 use crate::admin::ElectionType;
@@ -20,7 +20,7 @@ use crate::event::TopicPartition;
 const ABOUT: &str = "This tool attempts to elect a new leader for a set of topic partitions. The type of elections \
                      supported are preferred replicas and unclean replicas.";
 
-const OPTIONS: Help = Help(include_str!("help/kafka-leader-election.txt"));
+const OPTIONS: Help = Help(super::help::LEADER_ELECTION);
 
 fn failed(text: impl Into<String>) -> Exception {
     Exception::new("org.apache.kafka.tools.AdminCommandFailedException", text)
@@ -102,7 +102,7 @@ fn election_type(options: &Options) -> Result<ElectionType, Exception> {
 
 fn partitions_of_file(s: &Session<'_>, path: &str) -> Result<Vec<TopicPartition>, Exception> {
     let text = s.file(path).map_err(Exception::runtime)?;
-    let json = Json::parse(&text).ok_or_else(|| bad_data("Replica election data is empty"))?;
+    let json = json::parse(&text).ok_or_else(|| bad_data("Replica election data is empty"))?;
     let list = json
         .get("partitions")
         .ok_or_else(|| bad_data("Replica election data is missing \"partitions\" field"))?;
@@ -112,9 +112,9 @@ fn partitions_of_file(s: &Session<'_>, path: &str) -> Result<Vec<TopicPartition>
         Exception::runtime(Exception::new(class, text))
     };
     let mut partitions = Vec::new();
-    for item in list.list().ok_or_else(malformed)? {
-        let topic = item.get("topic").and_then(Json::text).ok_or_else(malformed)?;
-        let partition = item.get("partition").and_then(Json::integer).ok_or_else(malformed)?;
+    for item in list.as_array().ok_or_else(malformed)? {
+        let topic = item.get("topic").and_then(Value::as_str).ok_or_else(malformed)?;
+        let partition = item.get("partition").and_then(json::integer).ok_or_else(malformed)?;
         partitions.push(TopicPartition::new(topic, partition));
     }
     let mut seen = SortedSet::new();

@@ -16,7 +16,7 @@ use crate::admin::LogDirDescription;
 
 const ABOUT: &str = "This tool helps to query log directory usage on the specified brokers.";
 
-const OPTIONS: Help = Help(include_str!("help/kafka-log-dirs.txt"));
+const OPTIONS: Help = Help(super::help::LOG_DIRS);
 
 pub(super) fn run(s: &mut Session<'_>) -> Ran {
     let options = Options::parse(OPTIONS, s.arguments())?;

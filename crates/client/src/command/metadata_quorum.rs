@@ -9,7 +9,7 @@ use wire::Uuid;
 use wire::drive::Endpoint;
 
 use super::arguments::{Arg, Arguments, Parser, Unread, arg, misused, switch};
-use super::java::{properties, table};
+use super::java::table;
 use super::session::{Console, Exception, Ran, Session, Stop, got, result_of};
 use crate::admin::{QuorumInfo, QuorumReplica};
 use crate::config::Settings;
@@ -279,8 +279,8 @@ fn metadata_directory(properties: &Settings) -> Result<String, String> {
 
 fn directory_id(s: &Session<'_>, dir: &str) -> Result<Uuid, String> {
     let unread = || format!("Unable to read meta.properties from {dir}");
-    let file = s.file(&format!("{dir}/meta.properties")).map_err(|_| unread())?;
-    let id = properties(&file).get("directory.id").and_then(|text| Uuid::parse(text));
+    let meta = s.settings(Some(&format!("{dir}/meta.properties"))).map_err(|_| unread())?;
+    let id = meta.get("directory.id").and_then(|text| Uuid::parse(text));
     id.ok_or_else(|| format!("No directory id found in {dir}"))
 }
 

@@ -20,6 +20,7 @@ mod features;
 mod formatter;
 mod get_offsets;
 mod groups;
+mod help;
 mod java;
 mod json;
 mod leader_election;
@@ -51,6 +52,7 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use wire::Codecs;
 use wire::drive::{Instant, Now};
+use wire::properties::{self, LoadError};
 use wire::sorted::{SortedMap, SortedSet};
 
 use crate::Rng;
@@ -60,6 +62,7 @@ use console_consumer::ConsoleConsumer;
 use console_producer::ConsoleProducer;
 use consumer_perf::ConsumerPerf;
 use e2e_latency::EndToEndLatency;
+pub use help::help_text;
 use load::Load;
 use producer_perf::ProducerPerf;
 use replica_verification::ReplicaVerification;
@@ -87,18 +90,23 @@ pub struct CommandSpec {
 }
 
 impl CommandSpec {
-    /// The text of a file, or what Java throws if there is none.
-    fn text_file(&self, path: &str) -> Result<String, Exception> {
+    /// Returns the content of a file, or the exception that Java throws for a missing one.
+    fn file(&self, path: &str) -> Result<&Bytes, Exception> {
         let file = self.files.get(path).or_else(|| self.files.get(path.trim_start_matches("./")));
-        match file {
-            Some(bytes) => Ok(String::from_utf8_lossy(bytes).into_owned()),
-            None => Err(Exception::new("java.nio.file.NoSuchFileException", path)),
-        }
+        file.ok_or_else(|| Exception::new("java.nio.file.NoSuchFileException", path))
+    }
+
+    fn text_file(&self, path: &str) -> Result<String, Exception> {
+        Ok(String::from_utf8_lossy(self.file(path)?).into_owned())
     }
 
     /// The settings of a properties file, if one is named.
     fn settings(&self, path: Option<&str>) -> Result<Settings, Exception> {
-        path.map_or(Ok(Settings::new()), |path| Ok(java::properties(&self.text_file(path)?)))
+        let Some(path) = path else { return Ok(Settings::new()) };
+        properties::load(self.file(path)?).map_err(|error| match error {
+            LoadError::Escape(_) => Exception::illegal_argument(r"Malformed \uxxxx encoding."),
+            LoadError::Encoding(why) => Exception::new("java.io.IOException", format!("{path}: {why}")),
+        })
     }
 }
 

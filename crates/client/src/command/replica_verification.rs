@@ -30,7 +30,7 @@ const ABOUT: &str = "Validate that all replicas for a set of topics have the sam
 
 const LOGGER: &str = "org.apache.kafka.tools.ReplicaVerificationTool";
 
-const OPTIONS: Help = Help(include_str!("help/kafka-replica-verification.txt"));
+const OPTIONS: Help = Help(super::help::REPLICA_VERIFICATION);
 
 /// After a round in which no broker answered.
 const PAUSE: Nanos = Nanos::from_millis(50);

@@ -24,7 +24,7 @@ const ABOUT: &str = "This tool helps to create, delete, describe, or change a to
 
 const ALTER_CONFIGS: &str = " (To alter topic configurations, the kafka-configs tool can be used.)";
 
-const OPTIONS: Help = Help(include_str!("help/kafka-topics.txt"));
+const OPTIONS: Help = Help(super::help::TOPICS);
 
 const ACTIONS: [&str; 5] = ["alter", "create", "describe", "list", "delete"];
 

@@ -8,6 +8,8 @@ use super::error::CommandError;
 use crate::cluster::Cluster;
 use crate::network::Fault;
 
+const MAX_DELAY: Duration = Duration::from_secs(3600);
+
 /// Whether a verb is about links.
 pub(super) fn is_of_links(verb: &str) -> bool {
     matches!(verb, "cut" | "slow" | "heal")
@@ -49,13 +51,8 @@ pub(super) fn change(cluster: &Cluster, verb: &str, words: &[&str]) -> Result<()
 
 /// `200ms` or `1.5s`, an hour at most.
 fn time(text: &str) -> Result<Duration, CommandError> {
-    let number = |text: &str| text.parse::<f64>().ok();
-    let seconds = match text.strip_suffix("ms") {
-        Some(ms) => number(ms).map(|ms| ms / 1e3),
-        None => text.strip_suffix('s').and_then(number),
-    };
-    let seconds = seconds.filter(|seconds| (0.0..=3600.0).contains(seconds));
-    seconds.map(Duration::from_secs_f64).ok_or_else(|| CommandError::InvalidDelay(text.to_owned()))
+    let delay = wire::duration::parse(text).map(|nanos| Duration::from_nanos(nanos.0));
+    delay.filter(|delay| *delay <= MAX_DELAY).ok_or_else(|| CommandError::InvalidDelay(text.to_owned()))
 }
 
 /// A line for each pair of nodes whose link is broken.

@@ -30,7 +30,7 @@ pub enum PropertiesError {
     TooLarge,
     /// The file is not in the format of Java properties.
     #[error(transparent)]
-    Syntax(#[from] java_properties::PropertiesError),
+    Syntax(#[from] wire::properties::LoadError),
     /// A directory cannot be made absolute, for example because it is empty.
     #[error("{setting}: {error}")]
     Directory {

@@ -13,7 +13,6 @@ use broker_core::config::{NodeConfig, without_effect};
 use broker_core::node::{self, NewCluster, Node};
 use broker_core::raft::{ReplicaKey, VoterNode, VoterSet};
 use codecs::StdCodecs;
-use java_properties::PropertiesIter;
 use wire::Uuid;
 use wire::sorted::SortedMap;
 
@@ -90,18 +89,14 @@ impl Properties {
     }
 }
 
-/// The entries of a properties file. It is decoded first: `java_properties` panics at an end within a character.
+/// The entries of a properties file.
 fn entries(text: impl Read) -> Result<SortedMap<String, String>, PropertiesError> {
     let mut bytes = Vec::new();
     text.take(LARGEST + 1).read_to_end(&mut bytes)?;
     if bytes.len() as u64 > LARGEST {
         return Err(PropertiesError::TooLarge);
     }
-    let (text, _, _) = encoding_rs::WINDOWS_1252.decode(&bytes);
-    let mut found = SortedMap::new();
-    let mut read = PropertiesIter::new_with_encoding(text.as_bytes(), encoding_rs::UTF_8);
-    read.read_into(|name, value| drop(found.insert(name, value)))?;
-    Ok(found)
+    Ok(wire::properties::load(&bytes)?)
 }
 
 /// A listener that is to be encrypted is not served in plain text.

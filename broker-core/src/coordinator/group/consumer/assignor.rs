@@ -11,45 +11,12 @@ use alloc::vec::Vec;
 use wire::Uuid;
 use wire::sorted::{SortedMap, SortedSet};
 
+pub use crate::config::Assignor;
+
 /// Partitions by topic.
 pub type Partitions = SortedMap<Uuid, SortedSet<i32>>;
 
-/// An assignor by its name in `group.consumer.assignors`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Assignor {
-    /// `uniform`: as many partitions for everybody.
-    Uniform,
-    /// `range`: ranges of each topic's partitions.
-    Range,
-}
-
 impl Assignor {
-    /// The assignor of this name.
-    pub fn named(name: &str) -> Option<Assignor> {
-        match name.trim() {
-            "uniform" => Some(Assignor::Uniform),
-            "range" => Some(Assignor::Range),
-            _ => None,
-        }
-    }
-
-    /// The assignor that a broker's setting means: by its name, or by that of Kafka's class.
-    pub fn configured(name: &str) -> Option<Assignor> {
-        match name.trim().rsplit('.').next()? {
-            "UniformAssignor" => Some(Assignor::Uniform),
-            "RangeAssignor" => Some(Assignor::Range),
-            name => Assignor::named(name),
-        }
-    }
-
-    /// Its name.
-    pub fn name(self) -> &'static str {
-        match self {
-            Assignor::Uniform => "uniform",
-            Assignor::Range => "range",
-        }
-    }
-
     /// What each member is to have.
     pub fn assign(self, group: &GroupSpec<'_>) -> SortedMap<Arc<str>, Partitions> {
         match self {

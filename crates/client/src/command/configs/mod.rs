@@ -18,7 +18,7 @@ use crate::admin::{AlterConfig, AlterOp, ConfigEntry, ConfigResource};
 const ABOUT: &str = "This tool helps to manipulate and describe entity config for a topic, client, user, broker, ip, \
                      client-metrics or group";
 
-const OPTIONS: Help = Help(include_str!("../help/kafka-configs.txt"));
+const OPTIONS: Help = Help(crate::command::help::CONFIGS);
 
 /// The types that there are, in the order in which the tool names them.
 const TYPES: [&str; 8] =

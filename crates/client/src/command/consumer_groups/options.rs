@@ -22,7 +22,7 @@ const SCENARIOS: [&str; 8] = [
 const SCOPES: [&str; 2] = ["group", "all-groups"];
 const LEVELS: [&str; 4] = ["list", "describe", "delete", "reset-offsets"];
 
-pub(super) const OPTIONS: Help = Help(include_str!("../help/kafka-consumer-groups.txt"));
+pub(super) const OPTIONS: Help = Help(crate::command::help::CONSUMER_GROUPS);
 
 /// Options that joptsimple knows only beside others.
 pub(super) fn check_available(options: &Options) -> Result<(), Exception> {

@@ -33,7 +33,7 @@ pub struct Dumped {
 /// Reads a file by its path; nothing if it is not there.
 pub type ReadFile<'a> = &'a mut dyn FnMut(&str) -> Option<Bytes>;
 
-const HELP: &str = include_str!("../help/kafka-dump-log.txt");
+const HELP: &str = crate::command::help::DUMP_LOG;
 
 const ABOUT: &str = "This tool helps to parse a log file and dump its contents to the console, useful for debugging a \
                      seemingly corrupt log segment.";

@@ -22,7 +22,7 @@ const PROGRAM: &str = "kafka-producer-perf-test";
 const DEFAULT_TRANSACTION_MS: i64 = 3000;
 
 /// What Apache Kafka 4.3.1's tool prints of itself.
-const HELP: &str = include_str!("../help/kafka-producer-perf-test.txt");
+const HELP: &str = crate::command::help::PRODUCER_PERF_TEST;
 
 /// Of these exactly one must be given.
 const PAYLOADS: [&str; 3] = ["--record-size", "--payload-file", "--payload-monotonic"];

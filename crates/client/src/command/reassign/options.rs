@@ -8,7 +8,7 @@ use super::super::options::{Help, Options};
 
 pub const ABOUT: &str = "This tool helps to move topic partitions between replicas.";
 
-pub const OPTIONS: Help = Help(include_str!("../help/kafka-reassign-partitions.txt"));
+pub const OPTIONS: Help = Help(crate::command::help::REASSIGN_PARTITIONS);
 
 /// An action, what it needs, and what else may be given with it.
 struct Action {

@@ -9,7 +9,7 @@ use wire::schema::json::quote;
 use wire::sorted::{SortedMap, SortedSet};
 
 use super::super::delete_records::{bad_data, check_version, field, malformed};
-use super::super::json::Json;
+use super::super::json::{self, Value};
 use super::super::session::Exception;
 use crate::admin::Reassignment;
 use crate::event::TopicPartition;
@@ -40,22 +40,23 @@ pub struct Wanted {
 
 impl Wanted {
     pub fn read(text: &str) -> Result<Wanted, Exception> {
-        let json = Json::parse(text).ok_or_else(|| bad_data("Unexpected character"))?;
+        let json = json::parse(text).ok_or_else(|| bad_data("Unexpected character"))?;
         check_version(&json)?;
         let mut wanted = Wanted::default();
         let Some(list) = json.get("partitions") else { return Ok(wanted) };
-        for item in list.list().ok_or_else(|| malformed("Expected JSON array"))? {
-            let topic = field(item, "topic")?.text().ok_or_else(|| malformed("Expected `String` value"))?;
-            let number = field(item, "partition")?.integer();
+        for item in list.as_array().ok_or_else(|| malformed("Expected JSON array"))? {
+            let topic = field(item, "topic")?.as_str().ok_or_else(|| malformed("Expected `String` value"))?;
+            let number = json::integer(field(item, "partition")?);
             let partition =
                 TopicPartition::new(topic, number.ok_or_else(|| malformed("Expected `Integer` value"))?);
-            let replicas = field(item, "replicas")?.list();
+            let replicas = field(item, "replicas")?.as_array();
             let replicas =
-                replicas.and_then(|all| all.iter().map(Json::integer).collect::<Option<Vec<i32>>>());
+                replicas.and_then(|all| all.iter().map(json::integer).collect::<Option<Vec<i32>>>());
             let replicas = replicas.ok_or_else(|| malformed("Expected `Integer` value"))?;
             if let Some(dirs) = item.get("log_dirs") {
-                let dirs =
-                    dirs.list().and_then(|all| all.iter().map(Json::text).collect::<Option<Vec<&str>>>());
+                let dirs = dirs
+                    .as_array()
+                    .and_then(|all| all.iter().map(Value::as_str).collect::<Option<Vec<&str>>>());
                 let dirs = dirs.ok_or_else(|| malformed("Expected `String` value"))?;
                 wanted.place(&partition, &replicas, &dirs)?;
             }
@@ -127,12 +128,12 @@ fn duplicates<T: Ord + Clone>(all: impl Iterator<Item = T>) -> SortedSet<T> {
 
 /// The topics of a `--topics-to-move-json-file`.
 pub fn topics(text: &str) -> Result<Vec<String>, Exception> {
-    let json = Json::parse(text).ok_or_else(|| bad_data("The input string is not a valid JSON"))?;
+    let json = json::parse(text).ok_or_else(|| bad_data("The input string is not a valid JSON"))?;
     check_version(&json)?;
-    let list = json.get("topics").map_or(Some(&[][..]), Json::list);
+    let list = json.get("topics").map_or(Some(&[][..]), |list| list.as_array().map(Vec::as_slice));
     let mut topics = Vec::new();
     for item in list.ok_or_else(|| malformed("Expected JSON array"))? {
-        let topic = field(item, "topic")?.text().ok_or_else(|| malformed("Expected `String` value"))?;
+        let topic = field(item, "topic")?.as_str().ok_or_else(|| malformed("Expected `String` value"))?;
         topics.push(topic.to_string());
     }
     let twice = duplicates(topics.iter().cloned());

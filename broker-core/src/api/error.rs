@@ -36,7 +36,7 @@ impl ApiError {
 }
 
 /// The code and the text of a result.
-pub(super) fn code_and_text(result: &Result<(), ApiError>) -> (i16, Option<Cow<'static, str>>) {
+pub(crate) fn code_and_text(result: &Result<(), ApiError>) -> (i16, Option<Cow<'static, str>>) {
     match result {
         Ok(()) => (ErrorCode::NONE.0, None),
         Err(error) => (error.code.0, error.text()),

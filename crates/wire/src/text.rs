@@ -1,0 +1,105 @@
+//! Decodes the bytes of text files: UTF-8 with or without a byte-order mark, and UTF-16.
+
+use alloc::borrow::ToOwned;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+/// The byte-order mark.
+pub const MARK: &str = "\u{feff}";
+
+/// Bytes that are no text.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NoText {
+    /// Line and column of the first wrong byte, from 1.
+    pub at: Option<(usize, usize)>,
+    /// What is wrong.
+    pub why: String,
+}
+
+impl core::fmt::Display for NoText {
+    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        f.write_str(&self.why)
+    }
+}
+
+/// The text of a file's bytes, without a byte-order mark, its lines ended as everywhere.
+pub fn decode(bytes: Vec<u8>) -> Result<String, NoText> {
+    let text = characters(bytes)?;
+    // Old Macs end lines so, and some programs still do: a comment would have no end.
+    let old = text.contains('\r') && !text.contains('\n');
+    Ok(if old { text.replace('\r', "\n") } else { text })
+}
+
+/// Whether a file is UTF-16, judged by its first four bytes.
+pub fn is_utf16(start: &[u8]) -> bool {
+    Order::of(start).is_some()
+}
+
+fn characters(bytes: Vec<u8>) -> Result<String, NoText> {
+    if let Some(order) = Order::of(&bytes) {
+        return order.decode(&bytes);
+    }
+    match String::from_utf8(bytes) {
+        Ok(text) if text.starts_with(MARK) => Ok(text[MARK.len()..].to_owned()),
+        Ok(text) => Ok(text),
+        Err(e) => {
+            let (at, bytes) = (e.utf8_error().valid_up_to(), e.as_bytes());
+            let before = String::from_utf8_lossy(&bytes[..at]);
+            let why = match before.starts_with(MARK) || bytes[at..].iter().take(400).all(|b| *b != 0) {
+                true => "is not UTF-8 text; save the file as UTF-8",
+                false => "is not text",
+            };
+            Err(NoText { at: Some(place(&before)), why: format!("the byte 0x{:02X} {why}", bytes[at]) })
+        }
+    }
+}
+
+/// Line and column of what stands behind a text.
+fn place(before: &str) -> (usize, usize) {
+    let line = before.rsplit('\n').next().unwrap_or_default();
+    (before.matches('\n').count() + 1, line.trim_start_matches(MARK).chars().count() + 1)
+}
+
+/// Which byte of a unit of UTF-16 comes first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Order {
+    Little,
+    Big,
+}
+
+impl Order {
+    /// Of bytes that are UTF-16: with its mark, or with every other byte of the first two characters zero, as ASCII is.
+    fn of(bytes: &[u8]) -> Option<Order> {
+        match *bytes {
+            // UTF-32, which nobody saves.
+            [0xff, 0xfe, 0, 0, ..] => None,
+            [0xff, 0xfe, ..] => Some(Order::Little),
+            [0xfe, 0xff, ..] => Some(Order::Big),
+            [a, 0, b, 0, ..] if a != 0 && b != 0 => Some(Order::Little),
+            [0, a, 0, b, ..] if a != 0 && b != 0 => Some(Order::Big),
+            _ => None,
+        }
+    }
+
+    fn decode(self, bytes: &[u8]) -> Result<String, NoText> {
+        let (pairs, rest) = bytes.as_chunks::<2>();
+        let units = pairs.iter().map(|pair| match self {
+            Order::Little => u16::from_le_bytes(*pair),
+            Order::Big => u16::from_be_bytes(*pair),
+        });
+        let mut text = String::with_capacity(bytes.len() / 2);
+        for c in char::decode_utf16(units) {
+            let Ok(c) = c else {
+                let why = "half a character stands here; the file is UTF-16 and damaged".to_owned();
+                return Err(NoText { at: Some(place(&text)), why });
+            };
+            text.push(c);
+        }
+        if !rest.is_empty() {
+            let why = "the file is UTF-16 and cut off in the middle of a character".to_owned();
+            return Err(NoText { at: Some(place(&text)), why });
+        }
+        Ok(text.strip_prefix(MARK).map(str::to_owned).unwrap_or(text))
+    }
+}
