@@ -10,45 +10,29 @@
 //!
 //! Time is virtual: a command takes what it takes in the cluster, and between two lines nothing happens.
 //!
-//! Where is what: [`parse`] reads the language of the shell into [`syntax`], [`script`] runs it as [`task`]s of a
-//! [`host`], [`commands`] finds out what a command is. [`tool`] has Kafka's tools, [`docker`] and [`servers`] what starts
-//! and stops nodes, [`lab`] the cluster itself, [`paste`] what stands around the commands of a sheet, [`past`] the way back.
+//! Each module depends only on those below it in this list:
+//!
+//! - `session`: [`Shell`], the scheduler of tasks, history and completion.
+//! - `commands`: the table of commands, and their implementations.
+//! - `host`: the state that commands work on: terminals, tasks, pipes, files and the cluster.
+//! - `cluster`, `filter`, `tutorial`: the simulated cluster; `grep` and its like; tolerance for pasted text.
+//! - `lang`: the parser and the interpreter.
+//! - `date`, `files`, `words`: small utilities.
 
-pub mod builtins;
-pub mod columns;
-pub mod commands;
-mod complete;
-pub mod deed;
-pub mod docker;
-pub mod expand;
-pub mod files;
-pub mod filter;
-pub mod foreign;
+mod cluster;
+mod commands;
+mod date;
+mod files;
+mod filter;
 pub mod grade;
-pub mod host;
-pub mod kcat;
-pub mod lab;
-pub mod logged;
-pub mod look;
-pub mod names;
-pub mod parse;
-pub mod past;
-pub mod paste;
-pub mod rate;
-pub mod script;
-pub mod seen;
-pub mod servers;
+mod host;
+mod lang;
 mod session;
-pub mod sums;
-pub mod syntax;
-pub mod task;
-pub mod tool;
-mod travel;
-pub mod windows;
+mod tutorial;
+mod words;
 
+pub use cluster::alias::Alias;
 pub use grade::{Grade, grade};
-pub use lab::Setup;
-pub use names::Alias;
 pub use session::{Reply, Shell};
 
 /// The longest virtual time of a session.

@@ -1,0 +1,158 @@
+//! What the clients in Kafka's tools log: warnings on standard error, in the form of Kafka's own log4j file.
+
+use sim::runner::witness::{Logged, Witness};
+use sim::world::{ProcId, World};
+use wire::sorted::SortedMap;
+
+use crate::date::moment;
+
+/// A warning that comes again and again is shown so many times for each command that is typed.
+const SHOWN: u32 = 3;
+
+/// Warnings that nobody has seen yet, and how often each was seen.
+#[derive(Clone, Debug, Default)]
+pub struct Log {
+    waiting: SortedMap<ProcId, Vec<Logged>>,
+    seen: SortedMap<(ProcId, String), u32>,
+}
+
+impl Log {
+    /// From now on every warning is news.
+    pub fn forget(&mut self) {
+        self.seen.clear();
+    }
+
+    /// More warnings.
+    pub fn add(&mut self, logged: Vec<Logged>) {
+        for one in logged {
+            self.waiting.entry(one.proc).or_default().push(one);
+        }
+    }
+
+    /// What a tool's library has logged since the last call, as lines.
+    pub fn lines(
+        &mut self,
+        world: &World,
+        witness: &mut Witness,
+        tools: &SortedMap<ProcId, Vec<String>>,
+        proc: Option<ProcId>,
+        words: &[String],
+    ) -> String {
+        self.add(witness.take_logged());
+        let logged = match proc {
+            Some(proc) => self.take(proc),
+            None => self.take_others(tools),
+        };
+        let address = |endpoint: &str| {
+            let (host, port) = endpoint.rsplit_once(':').unwrap_or((endpoint, ""));
+            let known = world.host(host).map(|host| world.address(host));
+            known.map_or(endpoint.to_owned(), |address| format!("{host}/{address}:{port}"))
+        };
+        let given = words.iter().zip(words.iter().skip(1)).find(|(option, _)| *option == "--group");
+        let now = (world.now(), world.clocks(world.host(sim::scenario::LAB).unwrap_or(0)).wall_ms);
+        let mut text = String::new();
+        let admin = client(&words[0], None).starts_with("Admin");
+        let lines = logged
+            .iter()
+            .flat_map(|one| worded(&one.text, admin, address).into_iter().map(move |line| (one, line)));
+        for (Logged { at, proc, .. }, line) in lines {
+            let times = self.seen.entry((*proc, line.clone())).or_default();
+            *times += 1;
+            if *times > SHOWN {
+                if *times == SHOWN + 1 {
+                    text.push_str("  = note: this goes on; the same warning is not shown again here\n");
+                }
+                continue;
+            }
+            let group = given.map(|(_, group)| group.as_str()).or(witness.group(*proc));
+            let wall = now.1 - (now.0.since(*at).0 / 1_000_000) as i64;
+            let time = moment(wall, "%F %T");
+            let client = client(&words[0], group);
+            let millis = wall.rem_euclid(1_000);
+            text.push_str(&format!(
+                "[{time},{millis:03}] WARN [{client}] {line} (org.apache.kafka.clients.NetworkClient)\n"
+            ));
+        }
+        text
+    }
+
+    /// Those of a process.
+    fn take(&mut self, proc: ProcId) -> Vec<Logged> {
+        self.waiting.remove(&proc).unwrap_or_default()
+    }
+
+    /// Those of processes that nobody knows: of a command that has ended.
+    fn take_others(&mut self, known: &SortedMap<ProcId, Vec<String>>) -> Vec<Logged> {
+        let others: Vec<ProcId> =
+            self.waiting.keys().filter(|proc| !known.contains_key(proc)).copied().collect();
+        others.into_iter().flat_map(|proc| self.take(proc)).collect()
+    }
+}
+
+/// The client that a tool's library is, as its log lines name it.
+fn client(tool: &str, group: Option<&str>) -> String {
+    match (tool, group) {
+        ("kafka-console-consumer", Some(group)) => {
+            format!("Consumer clientId=console-consumer, groupId={group}")
+        }
+        ("kafka-console-consumer", None) => "Consumer clientId=console-consumer".to_owned(),
+        ("kafka-console-producer", _) => "Producer clientId=console-producer".to_owned(),
+        ("kafka-producer-perf-test", _) => "Producer clientId=perf-producer-client".to_owned(),
+        ("kafka-consumer-perf-test", _) => "Consumer clientId=perf-consumer-client".to_owned(),
+        _ => "AdminClient clientId=adminclient-1".to_owned(),
+    }
+}
+
+/// A warning in Kafka's words. Ours say why a connection broke; Kafka's do not.
+///
+/// As long as a client knows nothing but the addresses that it was given, its library says the same in two lines. That of
+/// administrators has only the first.
+fn worded(text: &str, is_admin: bool, address: impl Fn(&str) -> String) -> Vec<String> {
+    let bootstrap = |endpoint: &str, id: &str| {
+        format!("Bootstrap broker {endpoint} (id: {id} rack: null isFenced: false) disconnected")
+    };
+    if let Some((id, rest)) = text.strip_prefix("Connection to node ").and_then(|rest| rest.split_once(" ("))
+        && let Some((endpoint, _)) = rest.split_once(") could not be established")
+    {
+        let at = address(endpoint);
+        let mut lines = vec![format!(
+            "Connection to node {id} ({at}) could not be established. Node may not be available."
+        )];
+        lines.extend((id.starts_with('-') && !is_admin).then(|| bootstrap(endpoint, id)));
+        return lines;
+    }
+    if let Some((endpoint, rest)) =
+        text.strip_prefix("Bootstrap broker ").and_then(|rest| rest.split_once(" (id: "))
+        && let Some((id, _)) = rest.split_once(')')
+    {
+        return if is_admin { Vec::new() } else { vec![bootstrap(endpoint, id)] };
+    }
+    vec![text.to_owned()]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// What Kafka 4.3.1 logged when its only broker was gone.
+    #[test]
+    fn warnings_have_kafkas_words() {
+        let address = |_: &str| "broker-1/10.0.0.2:9092".to_owned();
+        let ours = |node: &str| {
+            format!(
+                "Connection to node {node} (broker-1:9092) could not be established (refused). Node may not be available."
+            )
+        };
+        let kafkas = |node: &str| {
+            format!(
+                "Connection to node {node} (broker-1/10.0.0.2:9092) could not be established. Node may not be available."
+            )
+        };
+        let second = "Bootstrap broker broker-1:9092 (id: -1 rack: null isFenced: false) disconnected";
+        assert_eq!(worded(&ours("1"), false, address), [kafkas("1")]);
+        assert_eq!(worded(&ours("-1"), true, address), [kafkas("-1")]);
+        assert_eq!(worded(&ours("-1"), false, address), [kafkas("-1"), second.to_owned()]);
+        assert_eq!(worded("Bootstrap broker broker-1:9092 (id: -1) disconnected", false, address), [second]);
+        assert_eq!(worded("Rebootstrapping", false, address), ["Rebootstrapping"]);
+    }
+}

@@ -1,0 +1,371 @@
+//! The cluster of a session: a world, who plays in it, and all that was done to it so far.
+//!
+//! Everything that a session does goes through [`Lab::play`] and [`Lab::pass`], as steps that a scenario file can have.
+//! So a file with these steps replays the session, to the same digest.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use reports::{CommandOutput, TimelineEntry};
+use serde_json::{Value, json};
+use sim::runner::build;
+use sim::runner::play::{Player, Stop};
+use sim::runner::view::Look;
+use sim::scenario::{self, NodeDef};
+use sim::world::{self, ProcId, ProcState, Runtime, Stage, World};
+use wire::sorted::{SortedMap, SortedSet};
+
+use super::alias::Alias;
+use super::client_log::Log;
+use super::step::{Deed, Run};
+
+/// How often somebody looks who waits for something, in nanoseconds.
+const GLANCE: u64 = 10_000_000;
+
+/// What a cluster is started from.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Setup {
+    /// A scenario file as JSON; its steps are not played.
+    pub document: Value,
+    /// The seed of its run.
+    pub seed: u64,
+    /// What its nodes are called in the files that it comes from.
+    pub aliases: Vec<Alias>,
+}
+
+/// For what else the time that passes may stop.
+#[derive(Clone, Debug, Default)]
+pub struct Watch {
+    /// Until one of these has ended.
+    pub ends: Vec<ProcId>,
+    /// Until one of these has printed something.
+    pub prints: Vec<ProcId>,
+}
+
+/// A cluster in its world.
+#[derive(Clone)]
+pub struct Lab {
+    /// Absent only while something happens in it.
+    pub(crate) place: Option<Box<(World, Player)>>,
+    pub(super) setup: Setup,
+    pub(super) deeds: Vec<Deed>,
+    /// What somebody has seen, after so many steps.
+    pub(crate) seen: Vec<(usize, Value)>,
+    /// The words of the commands that run on.
+    pub(crate) tools: SortedMap<ProcId, Vec<String>>,
+    pub(crate) log: Log,
+    /// Nodes that nobody has asked for yet.
+    pub spare: SortedSet<String>,
+    /// The ports of the lab host at which brokers were started by hand.
+    pub ports: SortedMap<u16, String>,
+    /// The settings files of brokers that were started by hand.
+    pub files: SortedMap<String, String>,
+    /// Names that `docker run` gave to nodes.
+    pub given: SortedMap<String, String>,
+}
+
+impl Lab {
+    /// Starts a cluster and waits until it serves.
+    pub fn start(setup: &Setup) -> Result<Lab, String> {
+        let mut document = setup.document.clone();
+        document["steps"] = json!([]);
+        let sheet =
+            scenario::parse(Path::new("session.json"), document.to_string()).map_err(|e| e.to_string())?;
+        let scenario = sheet.variant(None).map_err(|e| e.to_string())?;
+        let scenario = scenario.drawn(setup.seed).map_err(|problem| problem.to_string())?;
+        let world = build::world(&scenario, setup.seed)?;
+        let mut player = Player::new(Arc::new(scenario), setup.seed);
+        player.observer.witness = Some(Box::default());
+        let mut lab = Lab {
+            place: Some(Box::new((world, player))),
+            setup: Setup { document, ..setup.clone() },
+            deeds: Vec::new(),
+            seen: Vec::new(),
+            tools: SortedMap::new(),
+            log: Log::default(),
+            spare: SortedSet::new(),
+            ports: SortedMap::new(),
+            files: SortedMap::new(),
+            given: SortedMap::new(),
+        };
+        let begun = lab.tell(async |player: &mut Player, stage: &mut Stage| player.begin(stage).await)?;
+        begun.map_err(because)?;
+        Ok(lab)
+    }
+
+    /// Lets something happen. If the simulator itself fails, the world is gone.
+    pub(super) fn tell<T, F>(&mut self, story: F) -> Result<T, String>
+    where
+        T: Send + 'static,
+        F: AsyncFnOnce(&mut Player, &mut Stage) -> T + Send + 'static,
+    {
+        let Some(place) = self.place.take() else {
+            return Err("this cluster is gone: `back` brings it back".to_owned());
+        };
+        let (world, player) = *place;
+        let told = world::run_in(Runtime::Plain, world, async move |stage| {
+            let mut player = player;
+            let told = story(&mut player, stage).await;
+            (player, told)
+        });
+        let (world, (player, told)) = told.map_err(|crash| crash.to_string())?;
+        self.place = Some(Box::new((world, player)));
+        Ok(told)
+    }
+
+    fn place(&self) -> Option<(&World, &Player)> {
+        self.place.as_deref().map(|(world, player)| (world, player))
+    }
+
+    /// Whether the simulator failed, and took the world with it.
+    pub fn is_gone(&self) -> bool {
+        self.place.is_none()
+    }
+
+    // --- doing
+
+    /// Plays a step. What a command printed comes back if its end was waited for.
+    pub fn play(&mut self, mut deed: Deed) -> Result<Option<CommandOutput>, String> {
+        let step = deed.step(self.deeds.len());
+        let (played, mut output) = self.tell(async move |player: &mut Player, stage: &mut Stage| {
+            player.add(step);
+            let played = player.step(stage).await;
+            (played, player.reports.last().and_then(|report| report.output.clone()))
+        })?;
+        if let (Deed::Run(run), Some(output)) = (&mut deed, &mut output) {
+            // A session does not expect anything: what came is what the file will expect.
+            run.exit = output.exit.unwrap_or(0);
+            // Its library logs while it tries; what the tool itself has to say comes at its end.
+            output.stderr.insert_str(0, &self.log_of(None, &run.words));
+        } else if let Err(stop) = played {
+            return Err(because(stop));
+        }
+        self.deeds.push(deed);
+        Ok(output)
+    }
+
+    /// Starts a command that runs on, under a name of its own.
+    pub fn launch(&mut self, mut run: Run) -> Result<ProcId, String> {
+        let what =
+            run.words.first().map_or("command", |name| name.rsplit('-').next().unwrap_or(name)).to_owned();
+        let free = |name: &String| self.place().is_some_and(|(world, _)| world.proc(name).is_none());
+        let name =
+            (1..).map(|count: u32| format!("{what}-{count}")).find(|name| free(name) || self.is_gone());
+        run.background = name.clone();
+        let words = run.words.clone();
+        self.play(Deed::Run(run))?;
+        let proc = name.and_then(|name| self.proc(&name)).ok_or("the command did not start")?;
+        self.tools.insert(proc, words);
+        Ok(proc)
+    }
+
+    /// Lets everything happen that is due at this instant.
+    pub(crate) fn settle(&mut self) -> Result<(), String> {
+        self.tell(async move |player: &mut Player, stage: &mut Stage| player.pass(stage, 0))?.map_err(because)
+    }
+
+    /// Lets time pass, at most so much; less if what is watched happens.
+    pub fn pass(&mut self, span: u64, watch: Watch) -> Result<(), String> {
+        let (passed, ended) = self.tell(async move |player: &mut Player, stage: &mut Stage| {
+            let is_idle = watch.ends.is_empty() && watch.prints.is_empty();
+            let slice = if is_idle { span } else { GLANCE };
+            let mut passed = 0;
+            while passed < span {
+                let next = slice.min(span - passed);
+                if let Err(stop) = player.pass(stage, next) {
+                    return (passed, Err(stop));
+                }
+                passed += next;
+                let has_ended = |proc: &ProcId| is_down(stage.world().state(*proc));
+                let has_printed = |proc: &ProcId| player.observer.consoles.contains_key(proc);
+                if watch.ends.iter().any(has_ended) || watch.prints.iter().any(has_printed) {
+                    break;
+                }
+            }
+            (passed, Ok(()))
+        })?;
+        let was_seen = self.seen.last().is_some_and(|(at, _)| *at == self.deeds.len());
+        match self.deeds.last_mut() {
+            Some(Deed::Wait(before)) if !was_seen => *before += passed,
+            _ if passed > 0 => self.deeds.push(Deed::Wait(passed)),
+            _ => {}
+        }
+        ended.map_err(because)
+    }
+
+    /// What a process has printed since the last call: standard output and standard error.
+    pub fn printed(&mut self, proc: ProcId) -> (String, String) {
+        let consoles = self.place.as_mut().map(|place| &mut place.1.observer.consoles);
+        let console = consoles.and_then(|consoles| consoles.remove(&proc)).unwrap_or_default();
+        let words = self.tools.get(&proc).cloned().unwrap_or_default();
+        let logged = if words.is_empty() { String::new() } else { self.log_of(Some(proc), &words) };
+        (console.stdout, logged + &console.stderr)
+    }
+
+    /// Returns the new log lines of a tool's client library. Without a process, those of tools that have ended.
+    fn log_of(&mut self, proc: Option<ProcId>, words: &[String]) -> String {
+        let Some((world, player)) = self.place.as_deref_mut() else { return String::new() };
+        let Some(witness) = &mut player.observer.witness else { return String::new() };
+        self.log.lines(world, witness, &self.tools, proc, words)
+    }
+
+    // --- looking
+
+    /// What its nodes are called in the files that it comes from.
+    pub fn aliases(&self) -> &[Alias] {
+        &self.setup.aliases
+    }
+
+    /// A node as its users know it: by the name of its container, if a file gives one.
+    pub fn shown(&self, node: &str) -> String {
+        let alias = self.aliases().iter().find(|alias| alias.node == node);
+        alias.and_then(Alias::container).unwrap_or(node).to_owned()
+    }
+
+    /// The clients of the scenario: their names, and those of their processes.
+    pub fn clients(&self) -> Vec<(String, Vec<String>)> {
+        let clients = self.place().map_or(&[][..], |(_, player)| &player.scenario.clients);
+        clients.iter().map(|client| (client.name.clone(), client.processes())).collect()
+    }
+
+    /// The present moment, in nanoseconds.
+    pub fn now(&self) -> u64 {
+        self.place().map_or(0, |(world, _)| world.now().0)
+    }
+
+    /// What the wall clock of the lab host says.
+    pub fn wall_ms(&self) -> i64 {
+        let clock =
+            |(world, _): (&World, &Player)| Some(world.clocks(world.host(sim::scenario::LAB)?).wall_ms);
+        self.place().and_then(clock).unwrap_or(0)
+    }
+
+    /// Virtual seconds since the cluster serves.
+    pub fn seconds(&self) -> f64 {
+        self.place().map_or(0.0, |(world, player)| player.observer.seconds(world.now()))
+    }
+
+    /// How many steps were played.
+    pub fn steps(&self) -> usize {
+        self.deeds.len()
+    }
+
+    /// Whether nothing but time has passed since so many steps.
+    pub fn only_waited_since(&self, steps: usize) -> bool {
+        self.deeds.iter().skip(steps).all(|deed| matches!(deed, Deed::Wait(_)))
+    }
+
+    /// All nodes, in the order of their ids.
+    pub fn nodes(&self) -> &[NodeDef] {
+        self.place().map_or(&[], |(_, player)| &player.scenario.cluster.nodes)
+    }
+
+    /// The names of its brokers that somebody has asked for.
+    pub fn brokers(&self) -> Vec<&str> {
+        let brokers = self.nodes().iter().filter(|node| node.broker && !self.spare.contains(&node.name));
+        brokers.map(|node| node.name.as_str()).collect()
+    }
+
+    /// A process by its name.
+    pub fn proc(&self, name: &str) -> Option<ProcId> {
+        self.place()?.0.proc(name)
+    }
+
+    /// A process's name.
+    pub fn name(&self, proc: ProcId) -> String {
+        self.place().map_or_else(String::new, |(world, _)| world.name(proc).to_string())
+    }
+
+    /// What a process is doing.
+    pub fn state(&self, proc: ProcId) -> ProcState {
+        self.place().map_or(ProcState::Down, |(world, _)| world.state(proc))
+    }
+
+    /// Whether a process has ended.
+    pub fn has_ended(&self, proc: ProcId) -> bool {
+        is_down(self.state(proc))
+    }
+
+    /// What a node is doing, or a client: its first process that runs.
+    pub fn node_state(&self, name: &str) -> ProcState {
+        if let Some(proc) = self.proc(name) {
+            return self.state(proc);
+        }
+        let clients = self.clients();
+        let processes =
+            clients.iter().filter(|(client, _)| client == name).flat_map(|(_, processes)| processes);
+        let states = processes.filter_map(|process| Some(self.state(self.proc(process)?)));
+        states
+            .max_by_key(|state| !matches!(state, ProcState::Down | ProcState::Halted))
+            .unwrap_or(ProcState::Down)
+    }
+
+    /// What a process exited with; one that was ended from outside has nothing to say.
+    pub fn exit_code(&self, proc: ProcId) -> Option<i32> {
+        self.place()?.0.exit_code(proc)
+    }
+
+    /// The groups that somebody has named.
+    pub fn groups(&self) -> SortedSet<String> {
+        let mut groups = SortedSet::new();
+        for deed in &self.deeds {
+            let Deed::Run(run) = deed else { continue };
+            let behind =
+                run.words.iter().zip(run.words.iter().skip(1)).filter(|(option, _)| *option == "--group");
+            groups.extend(behind.map(|(_, group)| group.clone()));
+            groups
+                .extend(run.words.iter().filter_map(|word| word.strip_prefix("--group=")).map(str::to_owned));
+        }
+        let scenario = self.place().map(|(_, player)| player.scenario.clone());
+        for client in scenario.iter().flat_map(|scenario| &scenario.clients) {
+            if let scenario::ClientKind::Consumer { group: Some(group), .. } = &client.kind {
+                groups.insert(group.clone());
+            }
+        }
+        groups
+    }
+
+    /// What happened, in Kafka's words.
+    pub fn timeline(&self) -> &[TimelineEntry] {
+        self.place().map_or(&[], |(_, player)| &player.observer.timeline)
+    }
+
+    /// A look at the cluster as expectations have it.
+    pub fn look(&self) -> Option<Look<'_>> {
+        self.place().map(|(world, player)| Look { player, world })
+    }
+
+    /// The names of the files of a node, and the text of one: paths without the first slash.
+    pub fn files_of(&self, node: &str) -> Vec<String> {
+        let files = |(world, _): (&World, &Player)| Some(world.files(world.host(node)?));
+        self.place().and_then(files).unwrap_or_default()
+    }
+
+    /// What a node's `server.properties` would hold.
+    pub fn settings_of(&self, node: &str) -> Option<String> {
+        let (_, player) = self.place()?;
+        let def = player.scenario.cluster.nodes.iter().find(|def| def.name == node)?;
+        let config = sim::scenario::node_config(&player.scenario, def);
+        Some(config.iter().map(|(key, value)| format!("{key}={value}\n")).collect())
+    }
+
+    /// The port at which a broker's clients find it, if its settings say one.
+    pub fn port(&self, node: &str) -> Option<u16> {
+        let settings = self.settings_of(node)?;
+        let listeners = settings.lines().find_map(|line| line.strip_prefix("listeners="))?;
+        let clients = listeners.split(',').find(|listener| !listener.starts_with("CONTROLLER"))?;
+        clients.rsplit(':').next()?.parse().ok()
+    }
+}
+
+fn is_down(state: ProcState) -> bool {
+    matches!(state, ProcState::Down | ProcState::Halted)
+}
+
+fn because(stop: Stop) -> String {
+    match stop {
+        Stop::Expectation(why) | Stop::Liveness(why) => why,
+        Stop::Crash(why) => format!("a node stopped on an assertion, which is a bug of Highwater: {why}"),
+        Stop::Interrupted => "interrupted".to_owned(),
+    }
+}

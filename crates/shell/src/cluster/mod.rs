@@ -1,0 +1,13 @@
+//! The simulated cluster of a session, and read-only views of it.
+//!
+//! Every change is a scenario [`step`], so a session can be saved and replayed. Nothing here depends on the shell language.
+
+pub mod alias;
+mod client_log;
+pub mod expectations;
+pub mod lab;
+pub mod names;
+pub mod rate;
+mod save;
+pub mod status;
+pub mod step;

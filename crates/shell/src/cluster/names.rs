@@ -1,0 +1,176 @@
+//! Which node a lab sheet means: names of containers, addresses on the host, addresses between containers.
+
+use sim::scenario::NodeDef;
+
+use super::alias::{Alias, is_local};
+use super::lab::Lab;
+
+/// The port of every broker that has no other one, and of every controller, inside the lab's network.
+const BROKER: u16 = 9092;
+const CONTROLLER: u16 = 9093;
+
+/// A number that stands behind one of these words is a node's.
+const ROLES: [(&str, bool); 4] = [("broker", true), ("kafka", true), ("controller", false), ("kraft", false)];
+
+/// What stands in the names of containers beside Kafka's own.
+const OTHERS: [&str; 10] =
+    ["ui", "connect", "schema", "zookeeper", "zoo", "rest", "ksql", "akhq", "kafdrop", "conduktor"];
+
+/// The node that a container's name means: `broker-1`, `kafka1`, `course-kafka-2-1`, `controller-1`.
+pub fn node(lab: &Lab, name: &str) -> Option<String> {
+    let nodes = lab.nodes();
+    let name = name.to_lowercase().replace('_', "-");
+    if let Some(node) = lab.given.get(&name) {
+        return Some(node.clone());
+    }
+    if let Some(alias) = lab.aliases().iter().find(|alias| alias.is_called(&name)) {
+        return Some(alias.node.clone());
+    }
+    if let Some(node) = nodes.iter().find(|node| node.name == name) {
+        return Some(node.name.clone());
+    }
+    if let Some((client, _)) = lab.clients().into_iter().find(|(client, _)| *client == name) {
+        return Some(client);
+    }
+    if is_other(&name) {
+        return None;
+    }
+    let (broker, number) = role_and_number(&name)?;
+    let of_role: Vec<&NodeDef> =
+        nodes.iter().filter(|n| if broker { n.broker } else { n.controller }).collect();
+    let found = match number {
+        None => of_role.first(),
+        Some(number) => {
+            let by_id = of_role.iter().find(|node| node.id == number);
+            by_id.or_else(|| of_role.get(usize::try_from(number).ok()?.checked_sub(1)?))
+        }
+    };
+    found.map(|node| node.name.clone())
+}
+
+/// Whether a name is that of a container which stands beside Kafka.
+pub fn is_other(name: &str) -> bool {
+    name.to_lowercase().split(['-', '_']).any(|part| OTHERS.iter().any(|other| part.starts_with(other)))
+}
+
+/// Whether a name is that of a container in which only Kafka's tools are.
+pub fn has_tools(name: &str) -> bool {
+    let name = name.to_lowercase();
+    is_other(&name) || ["tool", "cli", "client", "kcat", "kafkacat"].iter().any(|part| name.contains(part))
+}
+
+/// Where Kafka's images and settings files have their logs.
+const DISKS: [&str; 8] = [
+    "/var/lib/kafka/data",
+    "/tmp/kafka-logs",
+    "/tmp/kraft-combined-logs",
+    "/tmp/kraft-broker-logs",
+    "/bitnami/kafka/data",
+    "/var/lib/kafka-logs",
+    "/var/kafka-logs",
+    "/kafka/kafka-logs",
+];
+
+/// The node on whose disk a path of the lab host lies, and the path there. `/tmp/kafka-logs-1` is that of broker 1;
+/// without a number it is the first broker that has such a file.
+pub fn on_disk(lab: &Lab, path: &str) -> Option<(String, String)> {
+    let rest = DISKS.iter().find_map(|disk| path.strip_prefix(disk))?;
+    let (number, rest) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+    let there = format!("/var/lib/kafka/data{}", rest.trim_end_matches('/'));
+    let known = there.trim_start_matches('/');
+    let has = |node: &&str| lab.files_of(node).iter().any(|file| file.starts_with(known));
+    let brokers = lab.brokers();
+    let node = match number.trim_start_matches(['-', '_']).parse::<i32>() {
+        Ok(number) => brokers.into_iter().find(|node| *node == format!("broker-{number}"))?,
+        Err(_) if number.is_empty() => brokers.iter().find(|node| has(node)).or(brokers.first()).copied()?,
+        Err(_) => return None,
+    };
+    Some((node.to_owned(), there))
+}
+
+/// What a name says of its bearer: whether it is a broker, and its number.
+fn role_and_number(name: &str) -> Option<(bool, Option<i32>)> {
+    let mut plain = None;
+    for (at, _) in name.char_indices() {
+        let Some((word, broker)) = ROLES.iter().find(|(word, _)| name[at..].starts_with(word)) else {
+            continue;
+        };
+        let rest = name[at + word.len()..].trim_start_matches('-');
+        let digits: String = rest.chars().take_while(char::is_ascii_digit).collect();
+        if let Ok(number) = digits.parse() {
+            return Some((*broker, Some(number)));
+        }
+        plain = Some((*broker, None));
+    }
+    plain
+}
+
+/// A list of addresses as it stands in a command, with the addresses that the lab's network has. What nobody knows
+/// stays, for Kafka's own answer.
+pub fn addresses(lab: &Lab, on: Option<&str>, list: &str) -> String {
+    let known = |one: &str| address(lab, on, one.trim()).unwrap_or_else(|| one.to_owned());
+    list.split(',').map(known).collect::<Vec<_>>().join(",")
+}
+
+fn address(lab: &Lab, on: Option<&str>, text: &str) -> Option<String> {
+    let text = text.split_once("://").map_or(text, |(_, rest)| rest);
+    let (host, port) = match text.rsplit_once(':') {
+        Some(("", port)) => ("localhost", Some(port.parse::<u16>().ok()?)),
+        Some((host, port)) => (host, Some(port.parse::<u16>().ok()?)),
+        None => (text, None),
+    };
+    let exact = port.and_then(|port| lab.aliases().iter().find(|alias| alias.is_at(host, port)));
+    let name = match (is_local(host), on) {
+        (false, _) if exact.is_some() => exact?.node.clone(),
+        (true, Some(node)) => node.to_owned(),
+        (true, None) => at_port(lab, port?)?,
+        (false, _) => node(lab, host)?,
+    };
+    let broker = lab.nodes().iter().any(|node| node.name == name && node.broker);
+    Some(format!("{name}:{}", if broker { lab.port(&name).unwrap_or(BROKER) } else { CONTROLLER }))
+}
+
+/// Who listens at a port of the lab host, in the ways in which compose files and courses number them.
+fn at_port(lab: &Lab, port: u16) -> Option<String> {
+    if let Some(name) = lab.ports.get(&port) {
+        return Some(name.clone());
+    }
+    let aliases = lab.aliases();
+    if let Some(alias) = aliases.iter().find(|alias| alias.is_at("localhost", port)) {
+        return Some(alias.node.clone());
+    }
+    // A file says all ports that the host has, unless it says none.
+    let says = |alias: &Alias| alias.addresses.iter().any(|address| address.starts_with("localhost:"));
+    if aliases.iter().any(says) {
+        return None;
+    }
+    let place = match port {
+        39092 | 49092 => port / 10_000 - 2,
+        _ if matches!(port / 1_000, 9 | 19 | 29) => {
+            (port % 1_000).checked_sub(92).filter(|place| *place < 8)?
+        }
+        _ => return None,
+    };
+    lab.brokers().get(usize::from(place)).map(|name| (*name).to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_say_a_role_and_a_number() {
+        for (name, expected) in [
+            ("kafka1", Some((true, Some(1)))),
+            ("tp-docker-kafka-kafka1-1", Some((true, Some(1)))),
+            ("course-kafka-2-1", Some((true, Some(2)))),
+            ("kafka-broker-3", Some((true, Some(3)))),
+            ("broker", Some((true, None))),
+            ("controller-1", Some((false, Some(1)))),
+            ("kafka-ui", Some((true, None))),
+            ("your-container", None),
+        ] {
+            assert_eq!(role_and_number(name), expected, "{name}");
+        }
+    }
+}

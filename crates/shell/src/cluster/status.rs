@@ -1,0 +1,140 @@
+//! What a session can look at without touching it: `status`, `why`, and the time in the prompt.
+
+use std::fmt::Write;
+
+use reports::condense::{self, MAX_PARTITIONS};
+use reports::{TimelineEntry, Tone};
+use sim::runner::evaluate::View;
+use sim::world::ProcState;
+use wire::sorted::SortedSet;
+
+use super::lab::Lab;
+
+/// The changes of partitions that `why` shows if there are many.
+const SHOWN_CHANGES: usize = 12;
+
+fn ids(ids: &[i32]) -> String {
+    ids.iter().map(i32::to_string).collect::<Vec<_>>().join(",")
+}
+
+/// Nodes, partitions and groups.
+pub fn status(lab: &Lab) -> String {
+    let mut text = format!("{:.1}s", lab.seconds());
+    for node in lab.nodes().iter().filter(|node| !lab.spare.contains(&node.name)) {
+        let shown = lab.shown(&node.name);
+        let other = if shown == node.name { String::new() } else { format!(" ({shown})") };
+        let _ = write!(text, "  {}{other} {}", node.name, word(lab.node_state(&node.name)));
+    }
+    text.push('\n');
+    let Some(look) = lab.look() else { return text };
+    let partitions: Vec<_> =
+        look.player.observer.partitions.iter().filter(|((t, _), _)| !t.starts_with("__")).collect();
+    if partitions.is_empty() {
+        text.push_str("no topics yet\n");
+        return text;
+    }
+    let width = partitions.iter().map(|((topic, _), _)| topic.len() + 4).max().unwrap_or(0).clamp(12, 48);
+    let _ =
+        writeln!(text, "{:<width$} {:<7} {:<12} {:<12} MESSAGES", "PARTITION", "LEADER", "REPLICAS", "ISR");
+    let classes = ["without a leader", "not all in sync", "in sync"];
+    let selection = condense::select(
+        &partitions,
+        MAX_PARTITIONS,
+        "partitions",
+        &classes,
+        |(_, state)| match state.leader {
+            ..0 => 0,
+            _ if state.isr.len() < state.replicas.len() => 1,
+            _ => 2,
+        },
+        |_| false,
+    );
+    for ((topic, partition), state) in selection.shown {
+        let leader = if state.leader < 0 { "none".to_owned() } else { state.leader.to_string() };
+        let end = look.leader_log(topic, *partition).map_or("?".to_owned(), |(end, _)| end.to_string());
+        let name = format!("{topic}-{partition}");
+        let short = if state.isr.len() < state.replicas.len() { "  <- not all in sync" } else { "" };
+        let (replicas, isr) = (ids(&state.replicas), ids(&state.isr));
+        let _ = writeln!(text, "{name:<width$} {leader:<7} {replicas:<12} {isr:<12} {end}{short}");
+    }
+    if let Some(omitted) = selection.omitted {
+        let _ = writeln!(text, "... {omitted} (kafka-topics --describe lists them)");
+    }
+    for group in lab.groups() {
+        if let Ok(known) = look.group(&group) {
+            let lag = known.lag.map_or("?".to_owned(), |lag| lag.to_string());
+            let _ = writeln!(text, "group {group}: {}, {} members, lag {lag}", known.state, known.members);
+        }
+    }
+    text
+}
+
+fn word(state: ProcState) -> &'static str {
+    match state {
+        ProcState::Down | ProcState::Halted => "down",
+        ProcState::Paused => "paused",
+        ProcState::Starting => "starting",
+        ProcState::Stopping => "stopping",
+        ProcState::Running => "up",
+    }
+}
+
+/// The nodes that do not run, for the prompt.
+pub fn missing(lab: &Lab) -> Vec<String> {
+    let nodes = lab.nodes().iter().filter(|node| !lab.spare.contains(&node.name));
+    let state = nodes.map(|node| (node, lab.node_state(&node.name)));
+    let away = state.filter(|(_, state)| !matches!(state, ProcState::Running | ProcState::Starting));
+    away.map(|(node, state)| format!("{} {}", lab.shown(&node.name), word(state))).collect()
+}
+
+/// Whether a line tells of a partition's leader or ISR.
+fn is_change(entry: &TimelineEntry) -> bool {
+    matches!(entry.tone, Tone::Good | Tone::Bad | Tone::Plain)
+        && (entry.text.contains(": leader ") || entry.text.contains("ISR "))
+}
+
+/// The last change of a leader or an ISR, and what led to it.
+pub fn why(lab: &Lab) -> String {
+    let all = lab.timeline();
+    let Some(last) = all.iter().rposition(is_change) else {
+        return "no leader and no ISR has changed yet\n".to_owned();
+    };
+    let at = all[last].at_seconds;
+    // Changes of one instant have one reason; the step before them is where the story begins.
+    let first = all[..=last]
+        .iter()
+        .position(|entry| is_change(entry) && entry.at_seconds >= at - 0.001)
+        .unwrap_or(last);
+    let cause = |entry: &TimelineEntry| {
+        entry.tone == Tone::Step
+            && ["kill ", "stop ", "start ", "pause ", "resume ", "kafka-"]
+                .iter()
+                .any(|w| entry.text.starts_with(w))
+    };
+    let begin = all[..first].iter().rposition(cause).unwrap_or(first);
+    // The controller says who is fenced after it has said what follows from that.
+    let last = all.iter().rposition(|entry| entry.at_seconds <= at + 0.001).unwrap_or(last);
+    let mut told = SortedSet::new();
+    let mut text = String::new();
+    let changes = all[begin..=last].iter().filter(|entry| is_change(entry)).count();
+    let mut omitted = if changes > MAX_PARTITIONS { changes - SHOWN_CHANGES } else { 0 };
+    if omitted > 0 {
+        let _ = writeln!(text, "the last {SHOWN_CHANGES} of {changes} changes of leaders and ISRs:");
+    }
+    for entry in &all[begin..=last] {
+        if omitted > 0 && is_change(entry) {
+            omitted -= 1;
+            continue;
+        }
+        let is_step = entry.tone == Tone::Step;
+        let matters = cause(entry)
+            || is_change(entry)
+            || ["fenced", "unfenced", "shutdown"].iter().any(|w| entry.text.contains(w));
+        if !matters || !told.insert((entry.at_seconds.to_bits(), entry.text.clone())) {
+            continue;
+        }
+        let who = if is_step { "you" } else { entry.who.as_str() };
+        let _ = writeln!(text, "{:8.3}s  {who:<15} {}", entry.at_seconds, entry.text);
+    }
+    text
+}

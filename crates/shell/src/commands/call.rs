@@ -1,0 +1,58 @@
+//! The interface between the dispatcher and the commands.
+
+use crate::host::Host;
+use crate::host::task::Body;
+use crate::lang::parse::{Unread, parse};
+use crate::lang::script;
+use crate::lang::state::{Io, Place, Script};
+
+/// The result of starting a command on the lab host.
+pub type Outcome = script::Outcome<Body>;
+
+/// Runs a command line. Commands such as `docker exec` get it as an argument, so they do not depend on the table.
+pub type Dispatch = fn(&mut Host, &mut Script, &Io, Vec<String>) -> Outcome;
+
+/// One invocation of a command.
+pub struct Call<'a> {
+    pub host: &'a mut Host,
+    /// The script in which the command appears.
+    pub script: &'a mut Script,
+    pub io: &'a Io,
+    /// The first word, without directory and `.sh`.
+    pub name: &'a str,
+    /// The command line after expansion; never empty.
+    pub words: &'a [String],
+}
+
+impl<'a> Call<'a> {
+    /// Returns the first argument, or the empty string.
+    pub fn argument(&self) -> &'a str {
+        self.words.get(1).map_or("", String::as_str)
+    }
+
+    /// Returns the command line with [`Call::name`] as its first word.
+    pub fn plain_words(&self) -> Vec<String> {
+        [&[self.name.to_owned()], &self.words[1..]].concat()
+    }
+
+    /// Writes to standard output and succeeds.
+    pub fn print(self, text: &str) -> Outcome {
+        self.host.write(&self.io.out, text);
+        Outcome::Ended(0)
+    }
+}
+
+/// Writes a line to standard error and ends the command with status 1.
+pub fn fail(host: &mut Host, io: &Io, why: &str) -> Outcome {
+    host.write(&io.err, &format!("{why}\n"));
+    Outcome::Ended(1)
+}
+
+/// Runs a text as a script of its own, in a place.
+pub fn inner(text: &str, place: Place) -> Result<Body, String> {
+    match parse(text) {
+        Ok(list) => Ok(Body::Script(Box::new(Script::new(list, place, 0)))),
+        Err(Unread::Wrong(why)) => Err(why),
+        Err(Unread::More) => Err("unexpected end of file".to_owned()),
+    }
+}

@@ -1,0 +1,239 @@
+//! Commands that control the shell itself: subshells, functions, loops, and wrappers such as `xargs` and `timeout`.
+
+use std::sync::Arc;
+
+use wire::sorted::SortedMap;
+
+use super::call::{Call, Outcome, fail, inner};
+use crate::files::absolute;
+use crate::filter::text_of;
+use crate::host::Host;
+use crate::host::task::Body;
+use crate::lang::arithmetic;
+use crate::lang::parse::{Unread, parse};
+use crate::lang::state::{Frame, Io, Place, Script, Source};
+use crate::words::span;
+
+/// `exit [STATUS]` and `logout`.
+pub fn exit(call: Call<'_>) -> Outcome {
+    let status = call.argument().parse();
+    let Call { host, script, .. } = call;
+    script.frames.clear();
+    if !script.typed || !script.place.leave() {
+        script.status = status.unwrap_or(script.status);
+        host.left |= script.typed;
+    }
+    Outcome::Ended(script.status)
+}
+
+/// `break` and `continue`.
+pub fn leave_loop(Call { host, script, io, name, .. }: Call<'_>) -> Outcome {
+    let is_loop = |frame: &Frame| matches!(frame, Frame::Loop { .. } | Frame::For(..));
+    let Some(at) = script.frames.iter().rposition(is_loop) else {
+        let why = "only meaningful in a `for', `while', or `until' loop";
+        return fail(host, io, &format!("bash: {name}: {why}"));
+    };
+    script.frames.truncate(if name == "break" { at } else { at + 1 });
+    Outcome::Ended(0)
+}
+
+/// `sleep TIME` and `wait TIME`.
+pub fn sleep(call: Call<'_>) -> Outcome {
+    let (name, time) = (call.name, call.argument());
+    match span(time) {
+        Some(span) => Outcome::Sleeps(span),
+        None => {
+            fail(call.host, call.io, &format!("{name}: {time}: expected a time such as 10s, 500ms or 2m"))
+        }
+    }
+}
+
+/// A shell inside this one, of another user or on another machine: here it is the same.
+pub fn another_shell(script: &mut Script, io: &Io) -> Outcome {
+    if script.typed && io.input == Source::Terminal {
+        script.place.enter(script.place.on.clone());
+    }
+    Outcome::Ended(0)
+}
+
+/// `xargs [-I{}] [-n 1] COMMAND`: lines become arguments.
+pub fn xargs(host: &mut Host, script: &Script, io: &Io, words: &[String]) -> Outcome {
+    let mut rest = &words[1..];
+    let (mut mark, mut single) = (None, false);
+    while let Some(option) = rest.first().and_then(|word| word.strip_prefix('-')) {
+        rest = &rest[1..];
+        let (letter, glued) = option.split_at(option.chars().next().map_or(0, char::len_utf8));
+        if !["I", "n", "L", "P", "d"].contains(&letter) {
+            continue;
+        }
+        let value = if glued.is_empty() { rest.first().cloned() } else { Some(glued.to_owned()) };
+        rest = if glued.is_empty() { rest.get(1..).unwrap_or_default() } else { rest };
+        match letter {
+            "I" => mark = value.filter(|value| !value.is_empty()),
+            _ => single |= matches!(letter, "n" | "L") && value.as_deref() == Some("1"),
+        }
+    }
+    let quoted =
+        |text: &str| if text.is_empty() { String::new() } else { sim::text::word(text).into_owned() };
+    let of_word = |word: &String| match &mark {
+        Some(mark) if word.contains(mark.as_str()) => {
+            word.split(mark.as_str()).map(quoted).collect::<Vec<_>>().join("\"$line\"")
+        }
+        _ => sim::text::word(word).into_owned(),
+    };
+    let command = match rest {
+        [] => "echo".to_owned(),
+        rest => rest.iter().map(of_word).collect::<Vec<_>>().join(" "),
+    };
+    let text = match mark {
+        Some(_) => format!("while read -r line; do {command}; done; true"),
+        None if single => format!("for word in $(cat); do {command} \"$word\"; done"),
+        None => format!("{command} $(cat)"),
+    };
+    inner(&text, script.place.clone())
+        .map_or_else(|why| fail(host, io, &format!("xargs: {why}")), Outcome::Runs)
+}
+
+/// `timeout 5 COMMAND`
+pub fn timeout(host: &mut Host, script: &Script, io: &Io, words: &[String]) -> Outcome {
+    let mut rest = &words[1..];
+    while let Some(option) = rest.first().filter(|word| word.starts_with('-')) {
+        let width = if ["-s", "-k"].contains(&option.as_str()) { 2 } else { 1 };
+        rest = rest.get(width..).unwrap_or_default();
+    }
+    let Some((time, command)) = rest.split_first().filter(|(_, command)| !command.is_empty()) else {
+        return fail(host, io, "timeout: expected a time and a command: timeout 10 kafka-console-consumer …");
+    };
+    let Some(time) = span(time) else {
+        return fail(host, io, &format!("timeout: invalid time interval '{time}'"));
+    };
+    let text: Vec<_> = command.iter().map(|word| sim::text::word(word)).collect();
+    match inner(&text.join(" "), script.place.clone()) {
+        Ok(body) => {
+            let io = Io {
+                input: if io.input == Source::Terminal { Source::Nothing } else { io.input },
+                ..io.clone()
+            };
+            let task = host.spawn(None, body, io, false);
+            Outcome::Runs(Body::Limit(task, host.now() + time))
+        }
+        Err(why) => fail(host, io, &format!("timeout: {why}")),
+    }
+}
+
+/// What belongs to functions, and to sums as commands.
+pub fn in_function(host: &mut Host, script: &mut Script, io: &Io, words: &[String]) -> Outcome {
+    let call = script.frames.iter().rposition(|frame| matches!(frame, Frame::Call(..)));
+    match (words[0].as_str(), call) {
+        ("let", _) => {
+            let variables = &script.place.variables;
+            let variable = |name: &str| variables.get(name).cloned().unwrap_or_default();
+            let mut given = SortedMap::new();
+            let value = arithmetic::value(&words[1..].join(","), &variable, &mut given);
+            script.place.variables.extend(given);
+            Outcome::Ended(i32::from(value == 0))
+        }
+        ("shift", _) => {
+            let count = words.get(1).and_then(|count| count.parse().ok()).unwrap_or(1);
+            let left = &mut script.place.arguments;
+            let can = count <= left.len();
+            left.drain(..if can { count } else { 0 });
+            Outcome::Ended(i32::from(!can))
+        }
+        ("return", Some(at)) => {
+            script.frames.truncate(at + 1);
+            Outcome::Ended(words.get(1).and_then(|status| status.parse().ok()).unwrap_or(script.status))
+        }
+        ("local", None) => fail(host, io, "bash: local: can only be used in a function"),
+        ("return", None) => {
+            fail(host, io, "bash: return: can only `return' from a function or sourced script")
+        }
+        (_, at) => {
+            for word in words[1..].iter().filter(|word| !word.starts_with('-')) {
+                let (name, value) = word.split_once('=').unwrap_or((word, ""));
+                let before = script.place.variables.insert(name.to_owned(), value.to_owned());
+                if let Some(Frame::Call(_, locals)) = at.and_then(|at| script.frames.get_mut(at))
+                    && locals.iter().all(|(known, _)| known != name)
+                {
+                    locals.push((name.to_owned(), before));
+                }
+            }
+            Outcome::Ended(0)
+        }
+    }
+}
+
+/// `watch [-n SECONDS] COMMAND`: a loop.
+pub fn watch(host: &mut Host, script: &Script, io: &Io, words: &[String]) -> Outcome {
+    let mut rest = &words[1..];
+    let mut every = "2".to_owned();
+    while let Some(option) = rest.first().filter(|word| word.starts_with('-')) {
+        if option == "-n" {
+            every = rest.get(1).cloned().unwrap_or(every);
+            rest = &rest[1..];
+        }
+        rest = rest.get(1..).unwrap_or_default();
+    }
+    let command = match rest {
+        [] => return fail(host, io, "watch: expected a command"),
+        [one] => one.clone(),
+        several => {
+            several.iter().map(|word| sim::text::word(word).into_owned()).collect::<Vec<_>>().join(" ")
+        }
+    };
+    let text = format!("while true; do {command}\nsleep {}; done", sim::text::word(&every));
+    inner(&text, script.place.clone())
+        .map_or_else(|why| fail(host, io, &format!("watch: {why}")), Outcome::Runs)
+}
+
+/// The text of a script on the lab host.
+pub fn script_at(host: &Host, script: &Script, path: &str) -> Option<String> {
+    let at = absolute(&script.place.cwd, path);
+    host.files.text(&at).filter(|_| !path.is_empty()).map(ToString::to_string)
+}
+
+pub fn read_script(host: &mut Host, io: &Io, text: &str, arguments: Option<Vec<String>>) -> Outcome {
+    match parse(text) {
+        Ok(list) => Outcome::Calls(Arc::new(list), arguments),
+        Err(Unread::Wrong(why)) => fail(host, io, &format!("bash: {why}")),
+        Err(Unread::More) => fail(host, io, "bash: syntax error: unexpected end of file"),
+    }
+}
+
+pub fn inner_shell(host: &mut Host, script: &mut Script, io: &Io, words: &[String]) -> Outcome {
+    let (text, arguments) = match &words[1..] {
+        rest if words[0] == "eval" => return read_script(host, io, &rest.join(" "), None),
+        [option, text, rest @ ..] if option.starts_with('-') && option.ends_with('c') => {
+            (text.clone(), rest.get(1..).unwrap_or_default())
+        }
+        [path, rest @ ..] => match text_of(&host.files, &script.place.cwd, std::slice::from_ref(path)) {
+            Ok(text) => (text, rest),
+            Err(why) => return fail(host, io, &format!("bash: {why}")),
+        },
+        [] => match io.input {
+            Source::Pipe(pipe) => {
+                (host.pipes.get_mut(&pipe).map(|p| std::mem::take(&mut p.text)).unwrap_or_default(), &[][..])
+            }
+            _ if script.typed => {
+                script.place.enter(script.place.on.clone());
+                return Outcome::Ended(0);
+            }
+            _ => return Outcome::Ended(0),
+        },
+    };
+    let mut place = Place { arguments: arguments.to_vec(), ..script.place.clone() };
+    if let Some(path) = words.get(1).filter(|path| !path.starts_with('-')) {
+        place.variables.insert("0".to_owned(), path.clone());
+    }
+    inner(&text, place).map_or_else(|why| fail(host, io, &format!("bash: {why}")), Outcome::Runs)
+}
+
+pub fn edit(host: &mut Host, script: &Script, io: &Io, path: &str) -> Outcome {
+    let file = absolute(&script.place.cwd, path);
+    if path.is_empty() {
+        return fail(host, io, "edit: expected the name of a file");
+    }
+    host.draft = Some(file.clone());
+    host.edits = Some(file);
+    Outcome::Ended(0)
+}

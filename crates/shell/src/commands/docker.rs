@@ -1,0 +1,515 @@
+//! `docker` and `docker compose`: the lab's nodes are their containers.
+
+use sim::world::ProcState;
+
+use super::call::{Dispatch, Outcome, fail};
+use crate::cluster::lab::Lab;
+use crate::cluster::names;
+use crate::cluster::step::Deed;
+use crate::host::Host;
+use crate::host::task::Body;
+use crate::lang::state::{Io, Place, Script, State};
+use crate::tutorial::unsupported;
+use crate::words::kafka_tool;
+
+/// After this time, `docker stop` kills.
+const GRACE: u64 = 10_000_000_000;
+
+/// Long options with a value behind them.
+const VALUES: [&str; 35] = [
+    "--file",
+    "--project-name",
+    "--env-file",
+    "--profile",
+    "--timeout",
+    "--time",
+    "--signal",
+    "--env",
+    "--user",
+    "--workdir",
+    "--index",
+    "--tail",
+    "--since",
+    "--until",
+    "--network",
+    "--net",
+    "--scale",
+    "--format",
+    "--filter",
+    "--name",
+    "--volume",
+    "--hostname",
+    "--publish",
+    "--link",
+    "--add-host",
+    "--restart",
+    "--ip",
+    "--platform",
+    "--memory",
+    "--cpus",
+    "--entrypoint",
+    "--mount",
+    "--label",
+    "--pull",
+    "--context",
+];
+
+/// The letters behind which a value stands: they mean other things to other commands. `-t` is a terminal to `exec`.
+fn with_value(verb: &str) -> &'static str {
+    match verb {
+        "" => "fpHc",
+        "exec" => "euw",
+        "run" | "create" => "euwpvhmlc",
+        "stop" | "restart" | "up" | "down" => "ts",
+        "kill" => "s",
+        "logs" => "n",
+        "ps" => "fn",
+        _ => "",
+    }
+}
+
+/// A docker command line.
+struct Line<'a> {
+    /// `stop`, `exec` and so on.
+    verb: &'a str,
+    /// Whether it is compose's.
+    compose: bool,
+    /// The options before the first argument.
+    options: Vec<&'a str>,
+    /// The arguments.
+    rest: &'a [String],
+}
+
+fn read(words: &[String]) -> Line<'_> {
+    let compose = words[0] == "docker-compose" || words.get(1).is_some_and(|word| word == "compose");
+    let rest = &words[if words[0] == "docker-compose" || !compose { 1 } else { 2 }..];
+    let (_, rest) = options("", rest);
+    // `docker container stop` is `docker stop`.
+    let rest = if rest.first().is_some_and(|word| word == "container") { &rest[1..] } else { rest };
+    let Some((verb, rest)) = rest.split_first() else {
+        return Line { verb: "", compose, options: Vec::new(), rest };
+    };
+    let (options, rest) = options(verb, rest);
+    Line { verb, compose, options, rest }
+}
+
+fn options<'a>(verb: &str, words: &'a [String]) -> (Vec<&'a str>, &'a [String]) {
+    let letters = with_value(verb);
+    let has_value = |word: &str| match word.strip_prefix('-') {
+        // `-itp 9092:9092`: the last letter counts.
+        Some(short) if !short.starts_with('-') => short.ends_with(|c| letters.contains(c)),
+        _ => VALUES.contains(&word),
+    };
+    let mut at = 0;
+    while let Some(word) = words.get(at).filter(|word| word.starts_with('-')) {
+        at += if has_value(word) { 2 } else { 1 };
+    }
+    let (options, rest) = words.split_at(at.min(words.len()));
+    (options.iter().map(String::as_str).collect(), rest)
+}
+
+/// A docker command.
+pub fn docker(
+    host: &mut Host,
+    script: &mut Script,
+    io: &Io,
+    words: &[String],
+    dispatch: Dispatch,
+) -> Outcome {
+    let line = read(words);
+    match line.verb {
+        "up" | "create" => up(host, io, &line),
+        "scale" => {
+            host.write(&io.err, "  = note: the cluster is as large as its file or scenario says: `status`\n");
+            up(host, io, &Line { verb: "up", rest: &[], ..line })
+        }
+        "down" | "rm" if line.compose => down(host, io),
+        "exec" => exec(host, script, io, &line, dispatch),
+        "run" => run_image(host, script, io, &line, dispatch),
+        "ps" | "ls" | "list" | "images" | "top" | "stats" => {
+            let text = containers(host, &line);
+            host.write(&io.out, &text);
+            Outcome::Ended(0)
+        }
+        "logs" => logs(host, io, &line),
+        "stop" | "kill" | "start" | "restart" | "pause" | "unpause" => change(host, io, &line),
+        // Whoever takes a running container away ends what is in it.
+        "rm" if line.options.iter().any(|o| *o == "--force" || (!o.starts_with("--") && o.contains('f'))) => {
+            change(host, io, &Line { verb: "kill", ..line })
+        }
+        "inspect" | "port" | "attach" | "cp" | "diff" => {
+            let text =
+                "  = note: here `status` shows the nodes, and `docker exec NODE ls` what is on their disks\n";
+            host.write(&io.err, text);
+            Outcome::Ended(0)
+        }
+        "pull" | "build" | "network" | "volume" | "login" | "info" | "version" | "config" | "rm"
+        | "image" | "system" => {
+            host.write(
+                &io.err,
+                "  = note: there is nothing to prepare here: the lab's nodes need no images\n",
+            );
+            Outcome::Ended(0)
+        }
+        verb => {
+            let tool = if line.compose { "docker compose" } else { "docker" };
+            let known = "up, down, stop, start, kill, restart, pause, unpause, ps, logs, exec";
+            let what = if verb.is_empty() {
+                "a command is missing".to_owned()
+            } else {
+                format!("unknown command: {tool} {verb}")
+            };
+            host.write(&io.err, &format!("{what}\n  = help: here, {tool} knows {known}\n"));
+            Outcome::Ended(1)
+        }
+    }
+}
+
+fn up(host: &mut Host, io: &Io, line: &Line<'_>) -> Outcome {
+    let is_new = host.lab.is_none();
+    let nodes = match host.lab() {
+        Ok(_) => match targets(host, line) {
+            Ok(nodes) => nodes,
+            Err(why) => return fail(host, io, &why),
+        },
+        Err(why) => return fail(host, io, &why),
+    };
+    for node in nodes {
+        let runs = host.lab.as_ref().is_some_and(|lab| !is_down(lab, &node));
+        let shown = host.lab.as_ref().map_or(node.clone(), |lab| lab.shown(&node));
+        let text = if is_new || !runs { "Started" } else { "Running" };
+        if !runs && let Err(why) = host.deed(Deed::Start(node.clone())) {
+            return fail(host, io, &why);
+        }
+        host.write(&io.err, &format!(" Container {shown}  {text}\n"));
+    }
+    Outcome::Ended(0)
+}
+
+fn down(host: &mut Host, io: &Io) -> Outcome {
+    let Some(lab) = host.lab.take() else { return Outcome::Ended(0) };
+    for node in lab.nodes().iter().filter(|node| !lab.spare.contains(&node.name)) {
+        host.write(&io.err, &format!(" Container {}  Removed\n", lab.shown(&node.name)));
+    }
+    let ids: Vec<_> = host.tasks.iter().filter(|(_, task)| !matches!(task.body, Body::Script(_))).collect();
+    let jobs: Vec<_> = ids.into_iter().map(|(_, task)| task.job).collect();
+    host.tasks.retain(|_, task| !jobs.contains(&task.job));
+    host.tabs.iter_mut().for_each(|tab| tab.front = None);
+    Outcome::Ended(0)
+}
+
+/// The nodes that a line names; all that are in use if it names none.
+fn targets(host: &Host, line: &Line<'_>) -> Result<Vec<String>, String> {
+    let Some(lab) = &host.lab else {
+        return Err("no container runs\n  = help: docker compose up -d starts the cluster".to_owned());
+    };
+    // Brokers first: they need a controller to leave in order.
+    let mut all: Vec<_> = lab.nodes().iter().filter(|node| !lab.spare.contains(&node.name)).collect();
+    all.sort_by_key(|node| !node.broker);
+    let names = all.iter().map(|node| node.name.clone());
+    if line.rest.is_empty() && line.compose {
+        return Ok(names.collect());
+    }
+    if line.rest.is_empty() {
+        return Err(format!("\"docker {}\" requires at least 1 argument.", line.verb));
+    }
+    let find = |name: &String| {
+        let by_id = || all.iter().find(|node| name.len() >= 3 && id(&node.name).starts_with(name.as_str()));
+        let found = names::node(lab, name).or_else(|| by_id().map(|node| node.name.clone()));
+        found.ok_or_else(|| {
+            let why = if line.compose {
+                "no such service"
+            } else {
+                "Error response from daemon: No such container"
+            };
+            if names::is_other(name) {
+                return format!("{why}: {name}\n  = note: it is not part of this lab, which has Kafka alone");
+            }
+            let known: Vec<String> = names.clone().map(|node| lab.shown(&node)).collect();
+            format!("{why}: {name}\n  = help: the containers are {}", known.join(", "))
+        })
+    };
+    line.rest.iter().map(find).collect()
+}
+
+fn change(host: &mut Host, io: &Io, line: &Line<'_>) -> Outcome {
+    // Whoever names a node needs the cluster. `docker compose stop` has nothing to stop without one.
+    if let Some(Err(why)) = line.rest.first().map(|_| host.lab().map(|_| ())) {
+        return fail(host, io, &why);
+    }
+    let nodes = match targets(host, line) {
+        Ok(nodes) => nodes,
+        Err(why) => return fail(host, io, &why),
+    };
+    let soft = line
+        .options
+        .iter()
+        .any(|o| ["TERM", "SIGTERM", "INT", "SIGINT", "15"].iter().any(|s| o.ends_with(s)));
+    let mut leaving = Vec::new();
+    for (at, node) in nodes.iter().enumerate() {
+        let Some(lab) = &host.lab else { break };
+        let (down, paused) = (is_down(lab, node), lab.node_state(node) == ProcState::Paused);
+        let shown = line.rest.get(at).unwrap_or(node);
+        let done = match line.verb {
+            "kill" if down => Err(format!("Error response from daemon: container {shown} is not running")),
+            "kill" if !soft => host.deed(Deed::Kill(node.clone())),
+            "pause" if down => Err(format!("Error response from daemon: container {shown} is not running")),
+            "pause" if paused => {
+                Err(format!("Error response from daemon: Container {shown} is already paused"))
+            }
+            "pause" => host.deed(Deed::Pause(node.clone())),
+            "unpause" if !paused => {
+                Err(format!("Error response from daemon: Container {shown} is not paused"))
+            }
+            "unpause" => host.deed(Deed::Resume(node.clone())),
+            "start" | "restart" if down => host.deed(Deed::Start(node.clone())),
+            "start" => Ok(()),
+            _ if down => Ok(()),
+            _ => {
+                leaving.push(node.clone());
+                host.deed(Deed::Stop(node.clone(), false))
+            }
+        };
+        if let Err(why) = done {
+            return fail(host, io, &why);
+        }
+        match line.compose {
+            true => {
+                let shown = host.lab.as_ref().map_or(node.clone(), |lab| lab.shown(node));
+                host.write(&io.err, &format!(" Container {shown}  {}\n", past(line.verb)))
+            }
+            false => host.write(&io.out, &format!("{shown}\n")),
+        };
+    }
+    let is_broker =
+        |lab: &Lab| nodes.iter().any(|node| lab.nodes().iter().any(|n| n.broker && n.name == *node));
+    if line.verb == "kill" && !soft && host.lab.as_ref().is_some_and(is_broker) {
+        host.write(&io.err, "  = note: the controller misses it after 9 s without a heartbeat: wait 10s\n");
+    }
+    match leaving.is_empty() {
+        true => Outcome::Ended(0),
+        false => Outcome::Runs(Body::Leaving(leaving, host.now() + GRACE, line.verb == "restart")),
+    }
+}
+
+fn exec(host: &mut Host, script: &mut Script, io: &Io, line: &Line<'_>, dispatch: Dispatch) -> Outcome {
+    let Some((name, command)) = line.rest.split_first().filter(|(_, command)| !command.is_empty()) else {
+        return fail(host, io, "\"docker exec\" requires at least 2 arguments: a container and a command");
+    };
+    if let Err(why) = host.lab().map(|_| ()) {
+        return fail(host, io, &why);
+    }
+    if names::has_tools(name) && host.lab.as_ref().is_some_and(|lab| names::node(lab, name).is_none()) {
+        return exec_beside(host, script, io, name, command, dispatch);
+    }
+    let name = std::slice::from_ref(name);
+    let node =
+        match targets(host, &Line { verb: "exec", compose: line.compose, options: Vec::new(), rest: name }) {
+            Ok(mut nodes) => nodes.remove(0),
+            Err(why) => return fail(host, io, &why),
+        };
+    match host.lab.as_ref().map(|lab| lab.node_state(&node)) {
+        Some(ProcState::Down | ProcState::Halted) => {
+            let why = format!("Error response from daemon: container {} is not running", name[0]);
+            return fail(host, io, &format!("{why}\n  = help: docker start {node}"));
+        }
+        Some(ProcState::Paused) => {
+            let why = format!("Error response from daemon: Container {} is paused", name[0]);
+            return fail(host, io, &format!("{why}, unpause the container before exec"));
+        }
+        _ => {}
+    }
+    let place = Place { on: Some(node), ..script.place.clone() };
+    let shell = command[0].rsplit('/').next().unwrap_or_default();
+    if ["bash", "sh"].contains(&shell) && command.len() == 1 {
+        script.place.enter(place.on);
+        return Outcome::Ended(0);
+    }
+    let mut inside = Script { place, ..Script::default() };
+    dispatch(host, &mut inside, io, command.to_vec())
+}
+
+/// A container beside Kafka is not here. The tools that sheets start in it are on the lab host as well.
+fn exec_beside(
+    host: &mut Host,
+    script: &mut Script,
+    io: &Io,
+    name: &str,
+    command: &[String],
+    dispatch: Dispatch,
+) -> Outcome {
+    let shell = command[0].rsplit('/').next().unwrap_or_default();
+    let is_shell = ["bash", "sh"].contains(&shell);
+    let mut today = command.to_vec();
+    unsupported::of_today(&mut today);
+    let is_tool = kafka_tool(&today[0]).is_some() || ["kcat", "kafkacat"].contains(&shell);
+    let text = match is_shell || is_tool {
+        true => format!("  = note: {name} is not part of this lab; its tools are on the lab host\n"),
+        false => format!(
+            "Error response from daemon: No such container: {name}\n  = note: it is not part of this lab, which has Kafka alone\n"
+        ),
+    };
+    host.write(&io.err, &text);
+    if is_shell && command.len() == 1 {
+        script.place.enter(None);
+        return Outcome::Ended(0);
+    }
+    if !is_shell && !is_tool {
+        return Outcome::Ended(1);
+    }
+    let place = Place { on: None, ..script.place.clone() };
+    let mut inside = Script { place, ..Script::default() };
+    dispatch(host, &mut inside, io, today)
+}
+
+/// `docker run IMAGE`: a server is up here; a tool runs on the lab host.
+fn run_image(host: &mut Host, script: &mut Script, io: &Io, line: &Line<'_>, dispatch: Dispatch) -> Outcome {
+    let image = line.rest.first().map_or("", String::as_str);
+    if image.contains("kcat") || image.contains("kafkacat") {
+        let words = line.rest[1..].iter().skip_while(|word| ["kcat", "kafkacat"].contains(&word.as_str()));
+        let words = std::iter::once("kcat".to_owned()).chain(words.cloned());
+        return dispatch(host, script, io, words.collect());
+    }
+    let is_tool = |word: &String| kafka_tool(word).is_some();
+    if let Some(at) = line.rest.iter().position(is_tool) {
+        return dispatch(host, script, io, line.rest[at..].to_vec());
+    }
+    if !image.contains("kafka") {
+        let what = if image.is_empty() { "an image is missing" } else { "only Kafka runs in this lab" };
+        return fail(host, io, &format!("  = note: {what}"));
+    }
+    let all = Line { verb: "up", compose: true, options: Vec::new(), rest: &[] };
+    let outcome = up(host, io, &all);
+    let name = line.options.iter().zip(line.options.iter().skip(1)).find(|(option, _)| **option == "--name");
+    let name =
+        name.map(|(_, name)| *name).or_else(|| line.options.iter().find_map(|o| o.strip_prefix("--name=")));
+    if let (Some(name), Some(lab)) = (name, &mut host.lab)
+        && names::node(lab, name).is_none()
+    {
+        // The first container that is started so is the first broker, and so on.
+        let free = lab.brokers().into_iter().find(|node| !lab.given.values().any(|known| known == node));
+        if let Some(node) = free.map(str::to_owned) {
+            lab.given.insert(name.to_lowercase().replace('_', "-"), node);
+        }
+    }
+    outcome
+}
+
+fn logs(host: &mut Host, io: &Io, line: &Line<'_>) -> Outcome {
+    let nodes = match targets(host, line) {
+        Ok(nodes) => nodes,
+        Err(why) => return fail(host, io, &why),
+    };
+    let entries = host.lab.as_ref().map_or(&[][..], Lab::timeline);
+    let of_nodes = entries.iter().filter(|entry| nodes.contains(&entry.who));
+    // Sheets look for this line to know that a server is ready.
+    let started = |node: &String| {
+        let id = node.strip_prefix("broker-")?;
+        let text =
+            format!("[KafkaRaftServer nodeId={id}] Kafka Server started (kafka.server.KafkaRaftServer)");
+        Some(format!("{node}  | {:8.3}s  {text}\n", 0.0))
+    };
+    let mut text: String = nodes.iter().filter_map(started).collect();
+    let happened: String =
+        of_nodes.map(|e| format!("{}  | {:8.3}s  {}\n", e.who, e.at_seconds, e.text)).collect();
+    text.push_str(&happened);
+    let tail = line.options.iter().zip(line.options.iter().skip(1));
+    let tail =
+        tail.filter(|(option, _)| ["--tail", "-n"].contains(*option)).find_map(|(_, n)| n.parse().ok());
+    let skipped = text.lines().count().saturating_sub(tail.unwrap_or(usize::MAX));
+    let text: String = text.split_inclusive('\n').skip(skipped).collect();
+    host.write(&io.out, &text);
+    Outcome::Ended(0)
+}
+
+fn containers(host: &Host, line: &Line<'_>) -> String {
+    let mut text = format!("{:<14} {:<20} {:<14} {}\n", "CONTAINER ID", "IMAGE", "STATUS", "NAMES");
+    let has = |letter: char, long: &str| {
+        let is_short = |option: &str| option.starts_with('-') && !option.starts_with("--");
+        line.options.iter().any(|option| *option == long || (is_short(option) && option.contains(letter)))
+    };
+    let (all, only_ids) = (has('a', "--all"), has('q', "--quiet"));
+    if only_ids {
+        text.clear();
+    }
+    let Some(lab) = &host.lab else { return text };
+    for node in lab.nodes().iter().filter(|node| !lab.spare.contains(&node.name)) {
+        let state = lab.node_state(&node.name);
+        let status = match state {
+            ProcState::Down | ProcState::Halted if !all => continue,
+            ProcState::Down | ProcState::Halted => "Exited",
+            ProcState::Paused => "Up (Paused)",
+            _ => "Up",
+        };
+        let (id, name) = (id(&node.name), lab.shown(&node.name));
+        text.push_str(&match only_ids {
+            true => format!("{id}\n"),
+            false => format!("{id:<14} {:<20} {status:<14} {name}\n", "apache/kafka:4.3.1"),
+        });
+    }
+    text
+}
+
+/// Nodes are leaving: what is late is killed, and `restart` starts them again.
+pub fn run_leaving(host: &mut Host, nodes: &[String], until: u64, again: bool) -> State {
+    let now = host.now();
+    let Some(lab) = &host.lab else { return State::Ended(0) };
+    let left: Vec<String> = nodes.iter().filter(|node| !is_down(lab, node)).cloned().collect();
+    if !left.is_empty() && now < until {
+        return State::Asleep((now + 50_000_000).min(until));
+    }
+    let late = left.into_iter().map(Deed::Kill);
+    let back = nodes.iter().filter(|_| again).cloned().map(Deed::Start);
+    for deed in late.chain(back).collect::<Vec<_>>() {
+        if let Err(why) = host.deed(deed) {
+            host.note(&why);
+        }
+    }
+    State::Ended(0)
+}
+
+/// The id of a node's container.
+fn id(node: &str) -> String {
+    let hash = node
+        .bytes()
+        .fold(0xcbf2_9ce4_8422_2325_u64, |id, b| (id ^ u64::from(b)).wrapping_mul(0x100_0000_01b3));
+    format!("{hash:016x}")[..12].to_owned()
+}
+
+fn is_down(lab: &Lab, node: &str) -> bool {
+    matches!(lab.node_state(node), ProcState::Down | ProcState::Halted)
+}
+
+fn past(verb: &str) -> &str {
+    match verb {
+        "stop" => "Stopped",
+        "kill" => "Killed",
+        "start" | "restart" => "Started",
+        "pause" => "Paused",
+        _ => "Unpaused",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn options_end_where_the_container_stands() {
+        for (line, verb, rest) in [
+            ("docker exec -i -t kafka bash", "exec", "kafka bash"),
+            ("docker exec -it -u root kafka bash", "exec", "kafka bash"),
+            ("docker logs -f --tail 5 kafka", "logs", "kafka"),
+            ("docker rm -f kafka", "rm", "kafka"),
+            ("docker stop -t 5 kafka", "stop", "kafka"),
+            ("docker run -d --name a -p 9092:9092 -e A=b apache/kafka x", "run", "apache/kafka x"),
+            ("docker run -p9092:9092 -itv a:b image", "run", "image"),
+            ("docker compose -f a.yml -p lab up -d kafka", "up", "kafka"),
+            ("docker-compose -f a.yml logs -f kafka", "logs", "kafka"),
+        ] {
+            let words: Vec<String> = line.split(' ').map(str::to_owned).collect();
+            let read = read(&words);
+            assert_eq!((read.verb, read.rest.join(" ").as_str()), (verb, rest), "{line}");
+        }
+    }
+}

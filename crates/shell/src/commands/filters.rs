@@ -1,0 +1,72 @@
+//! Connects the filters of [`crate::filter`] to files and pipes.
+
+use super::call::{Outcome, fail};
+use crate::files::{HOME, absolute};
+use crate::filter::{Filter, text_of};
+use crate::host::Host;
+use crate::host::task::Body;
+use crate::lang::state::{Io, Script, Source, State};
+
+/// Runs a filter over the files that it names, or starts it on standard input.
+pub fn filter(host: &mut Host, script: &Script, io: &Io, words: &[String]) -> Outcome {
+    let in_place = words[0] == "sed" && words.iter().any(|word| word.starts_with("-i"));
+    let (mut filter, paths) = match Filter::new(words) {
+        Ok(read) => read,
+        Err(why) => return fail(host, io, &why),
+    };
+    if paths.is_empty() {
+        return match io.input {
+            Source::Nothing => Outcome::Ended(0),
+            _ => Outcome::Runs(Body::Filter(filter)),
+        };
+    }
+    let text = match text_of(&host.files, &script.place.cwd, &paths) {
+        Ok(text) => text,
+        Err(why) => match settings_in_container(host, script, &paths) {
+            Some(text) => text,
+            None => return fail(host, io, &format!("{}: {why}", words[0])),
+        },
+    };
+    let (out, status) = filter.take(&text, true);
+    if !in_place {
+        host.write(&io.out, &out);
+    } else if let Err(why) = host.files.write(&absolute(&script.place.cwd, &paths[0]), &out, false) {
+        return fail(host, io, &format!("sed: {}: {why}", paths[0]));
+    }
+    Outcome::Ended(status.unwrap_or(0))
+}
+
+/// In a node's container, `server.properties` says what the node was started with, wherever it lies.
+fn settings_in_container(host: &Host, script: &Script, paths: &[String]) -> Option<String> {
+    let node = script.place.on.as_ref()?;
+    let asked =
+        paths.iter().any(|path| path.ends_with("server.properties") || path.ends_with("kafka.properties"));
+    host.lab.as_ref()?.settings_of(node).filter(|_| asked)
+}
+
+/// Lets a filter take what there is.
+pub fn run_filter(host: &mut Host, filter: &mut Filter, io: &Io) -> State {
+    let (text, ended) = match io.input {
+        Source::Pipe(pipe) => match host.pipes.get_mut(&pipe) {
+            Some(pipe) => (std::mem::take(&mut pipe.text), pipe.closed),
+            None => (String::new(), true),
+        },
+        Source::Terminal => (String::new(), false),
+        Source::Nothing => (String::new(), true),
+    };
+    feed(host, filter, io, &text, ended)
+}
+
+/// Gives a filter text.
+pub fn feed(host: &mut Host, filter: &mut Filter, io: &Io, text: &str, ended: bool) -> State {
+    let (out, mut status) = filter.take(text, ended);
+    for path in filter.tee_paths() {
+        if let Err(why) = host.files.write(&absolute(HOME, path), &out, true) {
+            host.write(&io.err, &format!("tee: {path}: {why}\n"));
+        }
+    }
+    if !host.write(&io.out, &out) {
+        status = Some(141);
+    }
+    status.map_or(State::Runs, State::Ended)
+}

@@ -1,0 +1,26 @@
+//! `status`, `why` and `rate`.
+
+use super::call::{Outcome, fail};
+use crate::cluster::{expectations, rate, status};
+use crate::host::Host;
+use crate::lang::state::Io;
+
+/// Shows the cluster: how it is, why it is so, or how fast.
+pub fn look(host: &mut Host, io: &Io, name: &str, words: &[String]) -> Outcome {
+    let Some(lab) = &mut host.lab else {
+        host.write(&io.out, "no cluster runs: docker compose up -d starts one\n");
+        return Outcome::Ended(0);
+    };
+    let shown = match name {
+        "status" => lab.see(expectations::everything).map(|()| status::status(lab)),
+        "why" => Ok(status::why(lab)),
+        _ => rate::rate(lab, words),
+    };
+    match shown {
+        Ok(text) => {
+            host.write(&io.out, &text);
+            Outcome::Ended(0)
+        }
+        Err(why) => fail(host, io, &format!("{name}: {why}")),
+    }
+}

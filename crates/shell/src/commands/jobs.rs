@@ -1,0 +1,78 @@
+//! Job control: `jobs`, `kill` and ^C.
+
+use super::call::{Call, Outcome, fail};
+use super::servers::{self, stop_node};
+use super::tool::end_tool;
+use crate::cluster::step::Deed;
+use crate::host::task::Body;
+use crate::host::{Host, Job};
+use crate::lang::state::{Io, TaskId};
+
+/// `jobs`
+pub fn list(call: Call<'_>) -> Outcome {
+    let line = |job: &Job| format!("[{}]  Running  {}\n", job.number, job.text);
+    let text: String = call.host.jobs.iter().map(line).collect();
+    call.print(&text)
+}
+
+/// `kill [-9] %1` for jobs, and the numbers of `jps` for servers.
+pub fn kill(host: &mut Host, io: &Io, words: &[String]) -> Outcome {
+    let hard = words.iter().any(|word| word == "-9" || word == "-KILL" || word == "-SIGKILL");
+    let Some(target) = words[1..].iter().find(|word| !word.starts_with('-')) else {
+        return fail(host, io, "kill: usage: kill [-9] %JOB or PID; `jobs` and `jps` list them");
+    };
+    let number = target.trim_start_matches('%').parse::<u32>().ok();
+    let job = host.jobs.iter().find(|job| match target.starts_with('%') {
+        true => Some(job.number) == number,
+        false => Some(job.task) == number,
+    });
+    if let Some(task) = job.map(|job| job.task) {
+        interrupt(host, task);
+        return Outcome::Ended(0);
+    }
+    let servers = servers::servers(host);
+    let is_job = target.starts_with('%');
+    let server = servers.iter().find(|(pid, _)| Some(*pid) == number && !is_job);
+    // The number in a sheet is one of its author's machine. What `ps … | grep …` has just shown here is meant.
+    let was_shown = |pid: u32| host.shown.split_whitespace().any(|word| word.parse() == Ok(pid));
+    let mut meant = servers.iter().filter(|(pid, _)| number.is_some() && !is_job && was_shown(*pid));
+    let server = server.or_else(|| meant.next().filter(|_| meant.next().is_none()));
+    if let Some((pid, node)) = server.filter(|(pid, _)| Some(*pid) != number) {
+        let text =
+            format!("  = note: {target} is a number of the sheet; taken for {pid}, which is {node} here\n");
+        host.write(&io.err, &text);
+    }
+    match server {
+        Some((_, node)) if hard => {
+            let killed = host.deed(Deed::Kill(node.clone()));
+            killed.map_or_else(|why| fail(host, io, &why), |()| Outcome::Ended(0))
+        }
+        Some((_, node)) => {
+            stop_node(host, node);
+            Outcome::Ended(0)
+        }
+        None => fail(
+            host,
+            io,
+            &format!("bash: kill: {target}: no such job\n  = help: `jobs` and `jps` list what runs"),
+        ),
+    }
+}
+
+/// Ends everything that belongs to a job, as ^C does: Kafka's tools and servers end in an orderly way.
+pub fn interrupt(host: &mut Host, job: TaskId) {
+    let ids: Vec<TaskId> = host.tasks.iter().filter(|(_, task)| task.job == job).map(|(id, _)| *id).collect();
+    for id in ids {
+        let Some(task) = host.tasks.remove(&id) else { continue };
+        match &task.body {
+            Body::Limit(other, _) => interrupt(host, *other),
+            Body::Tool(tool) => end_tool(host, tool, &task.io),
+            Body::Server(node) => stop_node(host, node),
+            _ => {}
+        }
+    }
+    host.jobs.retain(|known| known.task != job);
+    for tab in &mut host.tabs {
+        tab.front = tab.front.filter(|front| *front != job);
+    }
+}

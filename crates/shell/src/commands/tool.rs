@@ -1,0 +1,282 @@
+//! Kafka's tools: their words as a lab sheet has them, their input, their output, and what helps if they refuse.
+
+use serde_json::Value;
+
+use super::call::Outcome;
+use crate::cluster::lab::Lab;
+use crate::cluster::step::{Deed, Run};
+use crate::cluster::{expectations, names};
+use crate::files::absolute;
+use crate::host::Host;
+use crate::host::task::{Body, Tool};
+use crate::lang::state::{Io, Place, Sink, Source, State, TaskId};
+use crate::tutorial::unsupported;
+
+/// Options behind which addresses stand.
+const ADDRESSES: [&str; 4] =
+    ["--bootstrap-server", "--bootstrap-controller", "--broker-list", "--bootstrap-servers"];
+
+/// Whether a tool reads its standard input.
+pub fn reads_input(words: &[String]) -> bool {
+    words.first().is_some_and(|name| name == "kafka-console-producer")
+}
+
+fn has(words: &[String], option: &str) -> bool {
+    words.iter().any(|word| word == option || word.split_once('=').is_some_and(|(name, _)| name == option))
+}
+
+/// Whether a tool goes on until somebody ends it.
+pub fn runs_on(tool: &Tool, io: &Io) -> bool {
+    let words = &tool.words;
+    match words.first().map_or("", String::as_str) {
+        "kafka-console-consumer" => !has(words, "--timeout-ms"),
+        "kafka-verifiable-consumer" | "kafka-replica-verification" => true,
+        "kafka-verifiable-producer" => !has(words, "--max-messages"),
+        "kafka-console-producer" => io.input == Source::Terminal,
+        _ => false,
+    }
+}
+
+/// A `kafka-*` command, as it was typed in a place.
+pub fn kafka(host: &mut Host, place: &Place, io: &Io, mut words: Vec<String>) -> Outcome {
+    let lab = match host.lab() {
+        Ok(lab) => &*lab,
+        Err(why) => {
+            host.write(&io.err, &format!("error: {why}\n"));
+            return Outcome::Ended(1);
+        }
+    };
+    let on = place.on.as_deref();
+    let notes = unsupported::renamed(&mut words);
+    let mut behind = false;
+    for word in &mut words {
+        if let Some((name, list)) = word.split_once('=').filter(|(n, _)| is_address_option(n)) {
+            *word = format!("{name}={}", names::addresses(lab, on, list));
+        } else if behind {
+            *word = names::addresses(lab, on, word);
+        }
+        behind = ADDRESSES.contains(&word.as_str());
+    }
+    if words[0] == "kafka-dump-log" {
+        // Files of a container are known by its name; those of a server on this host lie on its disk.
+        let there = |path: &str| match (on, names::on_disk(lab, path)) {
+            (Some(node), Some((_, there))) => format!("{node}:{there}"),
+            (Some(node), None) => format!("{node}:{path}"),
+            (None, Some((node, there))) => format!("{node}:{there}"),
+            (None, None) => path.to_owned(),
+        };
+        for word in words.iter_mut().filter(|word| word.starts_with('/')) {
+            *word = word.split(',').map(there).collect::<Vec<_>>().join(",");
+        }
+    }
+    let mut files = wire::sorted::SortedMap::new();
+    for path in
+        words.iter().skip(1).flat_map(|word| [word.as_str(), word.split_once('=').map_or("", |(_, v)| v)])
+    {
+        if let Some(text) = host.files.text(&absolute(&place.cwd, path)).filter(|_| !path.is_empty()) {
+            let Some(lab) = &host.lab else { continue };
+            files.insert(path.to_owned(), with_addresses(text, |list| names::addresses(lab, on, list)));
+        }
+    }
+    for note in notes {
+        host.write(&io.err, &format!("  = note: {note}\n"));
+    }
+    Outcome::Runs(Body::Tool(Tool { words, on: place.on.clone(), files, proc: None, input_ended: false }))
+}
+
+/// Starts a tool, or gives it what has come for it.
+pub fn run_tool(host: &mut Host, tool: &mut Tool, io: &Io, behind: bool) -> State {
+    match tool.proc {
+        None => start_tool(host, tool, io, behind),
+        Some(_) => go_on_with(host, tool, io),
+    }
+}
+
+fn start_tool(host: &mut Host, tool: &mut Tool, io: &Io, behind: bool) -> State {
+    let stdin = match io.input {
+        _ if !reads_input(&tool.words) => None,
+        Source::Terminal => None,
+        Source::Nothing => Some(String::new()),
+        Source::Pipe(pipe) => {
+            let whole = host.pipes.get_mut(&pipe).filter(|pipe| pipe.closed);
+            whole.map(|pipe| std::mem::take(&mut pipe.text))
+        }
+    };
+    let stdin_open = reads_input(&tool.words) && stdin.is_none();
+    tool.input_ended = !stdin_open;
+    let can_wait = !stdin_open && !behind && !runs_on(tool, io) && !is_busy(host);
+    let run = Run {
+        words: tool.words.clone(),
+        on: tool.on.clone(),
+        stdin: stdin.filter(|text| !text.is_empty()),
+        stdin_open,
+        files: tool.files.clone(),
+        background: None,
+        exit: 0,
+    };
+    let Some(lab) = &mut host.lab else { return State::Ended(1) };
+    let refused = if can_wait && tool.words[0] != "kafka-console-consumer" {
+        match lab.play(Deed::Run(run)) {
+            Ok(output) => {
+                let output = output.unwrap_or_default();
+                let status = output.exit.unwrap_or(0);
+                see(host, |lab| expectations::by_command(lab, &tool.words));
+                tell(host, tool, io, &output.stdout, &output.stderr, status);
+                return State::Ended(status);
+            }
+            Err(why) => why,
+        }
+    } else {
+        match lab.launch(run) {
+            Ok(proc) => {
+                tool.proc = Some(proc);
+                return State::Runs;
+            }
+            Err(why) => why,
+        }
+    };
+    host.write(&io.err, &format!("error: {refused}\n"));
+    State::Ended(1)
+}
+
+/// What somebody sees is kept for the file that the session may be saved to.
+fn see(host: &mut Host, what: impl Fn(&Lab) -> Vec<Value>) {
+    let seen = host.lab.as_mut().map_or(Ok(()), |lab| lab.see(what));
+    if let Err(why) = seen {
+        host.note(&why);
+    }
+}
+
+/// The same for a consumer's last words.
+fn see_end(host: &mut Host, proc: sim::world::ProcId, said: &str) {
+    let name = host.lab.as_ref().map_or_else(String::new, |lab| lab.name(proc));
+    if let Some(expect) = expectations::by_consumer(&name, said) {
+        see(host, |_| vec![expect.clone()]);
+    }
+}
+
+/// Whether something else on this host must go on while a tool runs.
+fn is_busy(host: &Host) -> bool {
+    host.tasks.values().any(|task| match (&task.state, &task.body) {
+        (State::Asleep(_), _) => true,
+        (State::Runs, Body::Tool(tool)) => {
+            matches!(task.io.out, Sink::Pipe(_)) || (!tool.input_ended && task.io.input != Source::Terminal)
+        }
+        _ => false,
+    })
+}
+
+fn go_on_with(host: &mut Host, tool: &mut Tool, io: &Io) -> State {
+    let (Some(lab), Some(proc)) = (&mut host.lab, tool.proc) else { return State::Ended(143) };
+    if lab.has_ended(proc) {
+        let (out, err) = lab.printed(proc);
+        let status = lab.exit_code(proc).unwrap_or(137);
+        see_end(host, proc, &err);
+        tell(host, tool, io, &out, &err, status);
+        return State::Ended(status);
+    }
+    if let Source::Pipe(pipe) = io.input
+        && let Some(pipe) = host.pipes.get_mut(&pipe).filter(|_| !tool.input_ended)
+    {
+        let (text, ends) = (std::mem::take(&mut pipe.text), pipe.closed);
+        tool.input_ended = ends;
+        let into = lab.name(proc);
+        if let Err(why) = lab.play(Deed::Type { into, text, ends }) {
+            host.write(&io.err, &format!("error: {why}\n"));
+        }
+    }
+    State::Runs
+}
+
+fn tell(host: &mut Host, tool: &Tool, io: &Io, out: &str, err: &str, status: i32) {
+    host.write(&io.err, err);
+    host.write(&io.out, out);
+    let is_busy = |text: &str| {
+        text.contains("inactive, but the current state") || text.contains("GroupNotEmptyException")
+    };
+    if is_busy(out) || is_busy(err) {
+        tell_members(host, tool, io);
+    }
+    if status == 0 {
+        return;
+    }
+    if let Some(help) = unsupported::of_options(&tool.words).or_else(|| of_addresses(host, &tool.words)) {
+        host.write(&io.err, &format!("  = help: {help}\n"));
+    }
+}
+
+/// Where the consumers of a group run that has to be empty first.
+fn tell_members(host: &mut Host, tool: &Tool, io: &Io) {
+    let behind = |words: &[String]| {
+        words.iter().zip(&words[1..]).find(|(option, _)| *option == "--group").map(|(_, group)| group.clone())
+    };
+    let group = behind(&tool.words);
+    let is_member = |job: TaskId| {
+        host.tasks.values().any(|task| match &task.body {
+            Body::Tool(other) => task.job == job && group.is_some() && behind(&other.words) == group,
+            _ => false,
+        })
+    };
+    let tabs = host.tabs.iter().filter(|tab| tab.front.is_some_and(is_member));
+    let names: Vec<String> = tabs.map(|tab| format!("`tab {}`", tab.name)).collect();
+    if !names.is_empty() {
+        let text = format!("  = help: end its consumers first, each with ^C: {}\n", names.join(", "));
+        host.write(&io.err, &text);
+    }
+}
+
+/// What helps if a tool has asked where nobody is, or only nodes that are down.
+fn of_addresses(host: &Host, words: &[String]) -> Option<String> {
+    let lab = host.lab.as_ref()?;
+    let lists =
+        words.iter().zip(words.iter().skip(1)).filter(|(option, _)| ADDRESSES.contains(&option.as_str()));
+    let given: Vec<(&str, &str)> =
+        lists.flat_map(|(_, list)| list.split(',')).filter_map(|address| address.rsplit_once(':')).collect();
+    if let Some((name, port)) = given.iter().find(|(host, _)| lab.proc(host).is_none()) {
+        let known = host.addresses().join(", ");
+        return Some(format!("nobody listens at {name}:{port}; the brokers are at {known}"));
+    }
+    let is_down = |name: &str| lab.proc(name).is_some_and(|proc| lab.has_ended(proc));
+    let other = lab.brokers().into_iter().find(|name| !is_down(name))?;
+    let hosts: Vec<&str> = given.into_iter().map(|(host, _)| host).collect();
+    (!hosts.is_empty() && hosts.iter().all(|host| is_down(host)))
+        .then(|| format!("{} is down; ask another broker: --bootstrap-server {other}:9092", hosts.join(", ")))
+}
+
+/// SIGTERM for a tool; what it says at its end is shown.
+pub fn end_tool(host: &mut Host, tool: &Tool, io: &Io) {
+    let Some(proc) = tool.proc else { return };
+    end_process(host, proc);
+    if let Some(lab) = &mut host.lab {
+        let (out, err) = lab.printed(proc);
+        see_end(host, proc, &err);
+        host.write(&io.err, &err);
+        host.write(&io.out, &out);
+    }
+}
+
+/// SIGTERM for a process, and its end.
+pub fn end_process(host: &mut Host, proc: sim::world::ProcId) {
+    if let Some(lab) = host.lab.as_mut().filter(|lab| !lab.has_ended(proc)) {
+        let name = lab.name(proc);
+        if let Err(why) = lab.play(Deed::Stop(name, true)) {
+            host.note(&why);
+        }
+    }
+}
+
+fn is_address_option(name: &str) -> bool {
+    name == "bootstrap.servers" || ADDRESSES.contains(&name)
+}
+
+/// A properties file in which the lab's addresses stand.
+fn with_addresses(text: &str, addresses: impl Fn(&str) -> String) -> String {
+    let line = |line: &str| match line.split_once('=') {
+        Some((name, list)) if name.trim() == "bootstrap.servers" => format!("{name}={}\n", addresses(list)),
+        _ => format!("{line}\n"),
+    };
+    match text.contains("bootstrap.servers") {
+        true => text.lines().map(line).collect(),
+        false => text.to_owned(),
+    }
+}

@@ -1,0 +1,53 @@
+//! Formats wall-clock times.
+
+use std::fmt::Write;
+
+/// A moment of the lab's wall clock, in the letters of `date`.
+pub fn moment(ms: i64, format: &str) -> String {
+    const DAYS: [&str; 7] = ["Thu", "Fri", "Sat", "Sun", "Mon", "Tue", "Wed"];
+    const MONTHS: [&str; 12] =
+        ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
+    let (days, second) = (ms.div_euclid(86_400_000), ms.div_euclid(1_000).rem_euclid(86_400));
+    // Days of the Gregorian calendar, counted in eras of 400 years that begin in March.
+    let shifted = days + 719_468;
+    let (era, of_era) = (shifted.div_euclid(146_097), shifted.rem_euclid(146_097));
+    let year = (of_era - of_era / 1_460 + of_era / 36_524 - of_era / 146_096) / 365;
+    let of_year = of_era - (365 * year + year / 4 - year / 100);
+    let part = (5 * of_year + 2) / 153;
+    let (day, month) = (of_year - (153 * part + 2) / 5 + 1, if part < 10 { part + 3 } else { part - 9 });
+    let year = year + era * 400 + i64::from(month <= 2);
+    let time = format!("{:02}:{:02}:{:02}", second / 3_600, second / 60 % 60, second % 60);
+    let mut text = String::new();
+    let mut letters = format.chars();
+    while let Some(c) = letters.next() {
+        let _ = match if c == '%' { letters.next() } else { None } {
+            None => write!(text, "{c}"),
+            Some('a') => write!(text, "{}", DAYS[days.rem_euclid(7) as usize]),
+            Some('b') => write!(text, "{}", MONTHS[month as usize - 1]),
+            Some('Y') => write!(text, "{year}"),
+            Some('m') => write!(text, "{month:02}"),
+            Some('d') => write!(text, "{day:02}"),
+            Some('e') => write!(text, "{day:2}"),
+            Some('F') => write!(text, "{year}-{month:02}-{day:02}"),
+            Some('T') => write!(text, "{time}"),
+            Some('H') => write!(text, "{}", &time[..2]),
+            Some('M') => write!(text, "{}", &time[3..5]),
+            Some('S') => write!(text, "{}", &time[6..]),
+            Some('s') => write!(text, "{}", ms.div_euclid(1_000)),
+            Some('N') => write!(text, "{:09}", ms.rem_euclid(1_000) * 1_000_000),
+            Some(other) => write!(text, "{other}"),
+        };
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_day_has_its_date() {
+        assert_eq!(moment(0, "%a %F %T"), "Thu 1970-01-01 00:00:00");
+        assert_eq!(moment(1_709_210_096_789, "%F %T %s"), "2024-02-29 12:34:56 1709210096");
+    }
+}

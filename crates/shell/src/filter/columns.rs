@@ -1,0 +1,239 @@
+//! `awk` and `tr`, as lab sheets use them: columns, sums and single characters.
+
+use regex::Regex;
+
+/// Which lines `awk` takes.
+#[derive(Clone, Debug)]
+enum Lines {
+    All,
+    Like(Regex),
+    /// `NR` and an operator.
+    Numbered(char, usize),
+}
+
+/// A part of what is printed.
+#[derive(Clone, Debug)]
+enum Part {
+    Text(String),
+    /// From 1; 0 is the whole line.
+    Column(usize),
+    Last,
+    /// What was added up.
+    Sum,
+}
+
+/// An `awk` program: `/broker/ {print $1, $3}`, or `{sum += $6} END {print sum}`.
+#[derive(Clone, Debug)]
+pub struct Awk {
+    lines: Lines,
+    between: Option<char>,
+    parts: Vec<Part>,
+    /// What was added up, and what is printed behind the last line.
+    sum: Option<(i64, Vec<Part>)>,
+}
+
+impl Awk {
+    /// Reads a program, or says what this one knows.
+    pub fn new(text: &str, between: Option<char>) -> Result<Awk, String> {
+        let known = "here it knows {print $1, $2}, /TEXT/ or NR>1 before it, and {sum += $6} END {print sum}";
+        let read = || {
+            let (before, rest) = text.split_once('{')?;
+            let (body, end) = rest.split_once('}')?;
+            let lines = match before.trim() {
+                "" => Lines::All,
+                like if like.starts_with('/') && like.ends_with('/') && like.len() > 2 => {
+                    Lines::Like(Regex::new(&like[1..like.len() - 1]).ok()?)
+                }
+                number => {
+                    let rest = number.strip_prefix("NR")?.trim_start();
+                    let operator = rest.chars().next().filter(|c| "><=!".contains(*c))?;
+                    Lines::Numbered(
+                        operator,
+                        rest.trim_start_matches(['>', '<', '=', '!', ' ']).parse().ok()?,
+                    )
+                }
+            };
+            let body = body.trim().trim_end_matches(';');
+            let end = end.trim();
+            if let Some((name, column)) = body.split_once("+=") {
+                let last =
+                    end.strip_prefix("END")?.trim().trim_matches(['{', '}', ' ']).strip_prefix("print")?;
+                let sum = Some((0, parts(last, name.trim())?));
+                return Some(Awk { lines, between, parts: vec![part(column.trim(), "")?], sum });
+            }
+            let printed = body.strip_prefix("print").filter(|_| end.is_empty())?;
+            Some(Awk { lines, between, parts: parts(printed, "")?, sum: None })
+        };
+        read().ok_or_else(|| format!("awk: {text}: {known}"))
+    }
+
+    /// Takes a line; what it prints.
+    pub fn line(&mut self, line: &str, number: usize) -> Option<String> {
+        let wanted = match &self.lines {
+            Lines::All => true,
+            Lines::Like(pattern) => pattern.is_match(line),
+            Lines::Numbered('>', limit) => number > *limit,
+            Lines::Numbered('<', limit) => number < *limit,
+            Lines::Numbered('=', limit) => number == *limit,
+            Lines::Numbered(_, limit) => number != *limit,
+        };
+        if !wanted {
+            return None;
+        }
+        let columns: Vec<&str> = match self.between {
+            Some(between) => line.split(between).collect(),
+            None => line.split_whitespace().collect(),
+        };
+        let text = |part: &Part| match part {
+            Part::Text(text) => text.clone(),
+            Part::Column(0) => line.to_owned(),
+            Part::Column(at) => columns.get(at - 1).copied().unwrap_or_default().to_owned(),
+            Part::Last => columns.last().copied().unwrap_or_default().to_owned(),
+            Part::Sum => String::new(),
+        };
+        let printed: String = self.parts.iter().map(text).collect();
+        match &mut self.sum {
+            Some((sum, _)) => {
+                *sum = sum.saturating_add(printed.parse().unwrap_or(0));
+                None
+            }
+            None => Some(printed),
+        }
+    }
+
+    /// What it prints behind the last line.
+    pub fn end(&self) -> Option<String> {
+        let (sum, parts) = self.sum.as_ref()?;
+        let text = |part: &Part| match part {
+            Part::Text(text) => text.clone(),
+            Part::Sum => sum.to_string(),
+            Part::Column(_) | Part::Last => String::new(),
+        };
+        Some(parts.iter().map(text).collect())
+    }
+}
+
+fn part(text: &str, sum: &str) -> Option<Part> {
+    if !sum.is_empty() && text == sum {
+        return Some(Part::Sum);
+    }
+    match text.strip_prefix('$')? {
+        "NF" => Some(Part::Last),
+        number => number.parse().ok().map(Part::Column),
+    }
+}
+
+/// `$1, $2` with a space between, `$1 ":" $2` without one.
+fn parts(text: &str, sum: &str) -> Option<Vec<Part>> {
+    let mut all = Vec::new();
+    let mut rest = text.trim();
+    while let Some(first) = rest.chars().next() {
+        match first {
+            ',' => {
+                all.push(Part::Text(" ".to_owned()));
+                rest = &rest[1..];
+            }
+            '"' => {
+                let (text, behind) = rest[1..].split_once('"')?;
+                all.push(Part::Text(crate::lang::escape::escapes(text)));
+                rest = behind;
+            }
+            _ => {
+                let from = first.len_utf8();
+                let end = rest[from..].find([',', ' ', '"', '$']).map_or(rest.len(), |end| end + from);
+                all.push(part(&rest[..end], sum)?);
+                rest = &rest[end..];
+            }
+        }
+        rest = rest.trim_start();
+    }
+    Some(if all.is_empty() { vec![Part::Column(0)] } else { all })
+}
+
+/// `tr FROM TO`, `tr -d CHARACTERS` and `tr -s CHARACTERS`.
+#[derive(Clone, Debug)]
+pub struct Tr {
+    from: Vec<char>,
+    to: Vec<char>,
+    squeezes: bool,
+}
+
+impl Tr {
+    /// By its characters; without a second text they are taken out. If it squeezes, one of several alike stays.
+    pub fn new(from: &str, to: Option<&str>, squeezes: bool) -> Tr {
+        let from = characters(from);
+        let to = to.map_or_else(|| if squeezes { from.clone() } else { Vec::new() }, characters);
+        Tr { from, to, squeezes }
+    }
+
+    /// A text with its characters changed.
+    pub fn text(&self, text: &str) -> String {
+        let changed = |c: char| match self.from.iter().position(|known| *known == c) {
+            Some(at) => self.to.get(at).or(self.to.last()).copied(),
+            None => Some(c),
+        };
+        let mut all: Vec<char> = text.chars().filter_map(changed).collect();
+        if self.squeezes {
+            all.dedup_by(|next, before| next == before && self.to.contains(next));
+        }
+        all.into_iter().collect()
+    }
+}
+
+fn characters(text: &str) -> Vec<char> {
+    let text = text.replace("[:lower:]", "a-z").replace("[:upper:]", "A-Z").replace("[:digit:]", "0-9");
+    let text = crate::lang::escape::escapes(&text.replace("[:space:]", " \t\n"));
+    let letters: Vec<char> = text.chars().collect();
+    let mut all = Vec::new();
+    let mut at = 0;
+    while let Some(first) = letters.get(at) {
+        match (letters.get(at + 1), letters.get(at + 2)) {
+            (Some('-'), Some(last)) if first <= last && last.is_ascii() => {
+                all.extend(*first..=*last);
+                at += 3;
+            }
+            _ => {
+                all.push(*first);
+                at += 1;
+            }
+        }
+    }
+    all
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn columns_are_printed_and_added() {
+        let text = "GROUP TOPIC LAG\ng a 3\ng b 4";
+        let told = |program: &str| {
+            let mut awk = Awk::new(program, None).unwrap_or_else(|why| panic!("{why}"));
+            let lines = text.lines().zip(1..).filter_map(|(line, number)| awk.line(line, number));
+            let lines: Vec<String> = lines.collect();
+            awk.end().unwrap_or_else(|| lines.join("|"))
+        };
+        for (program, expected) in [
+            ("{print $2}", "TOPIC|a|b"),
+            ("NR>1 {print $2, $NF}", "a 3|b 4"),
+            ("/b/{ print $2\":\"$3 }", "b:4"),
+            ("{print}", "GROUP TOPIC LAG|g a 3|g b 4"),
+            ("{sum += $3} END {print sum}", "7"),
+            ("NR>1 {s+=$3} END {print \"lag:\", s}", "lag: 7"),
+        ] {
+            assert_eq!(told(program), expected, "{program}");
+        }
+        assert!(Awk::new("BEGIN { while (1) {} }", None).is_err());
+        assert_eq!(Awk::new("{print $2}", Some(':')).unwrap().line("a:b c:d", 1).unwrap(), "b c");
+    }
+
+    #[test]
+    fn characters_are_changed_and_taken_out() {
+        assert_eq!(Tr::new("a-z", Some("A-Z"), false).text("abc x1"), "ABC X1");
+        assert_eq!(Tr::new("[:upper:]", Some("[:lower:]"), false).text("ABc"), "abc");
+        assert_eq!(Tr::new("\"\\n", None, false).text("a\"b\"\n"), "ab");
+        assert_eq!(Tr::new(",:", Some("\\n"), false).text("a,b:c"), "a\nb\nc");
+        assert_eq!(Tr::new(" ", None, true).text("a   b  cc"), "a b cc");
+    }
+}

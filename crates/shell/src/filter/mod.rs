@@ -1,0 +1,477 @@
+//! Commands that read text and print some of it: they take it as it comes, so that `… | grep` works on what runs on.
+
+mod columns;
+
+use regex::Regex;
+
+use crate::files::{Files, absolute};
+use columns::{Awk, Tr};
+
+/// The names of the filters.
+pub const NAMES: [&str; 15] = [
+    "cat", "grep", "egrep", "head", "tail", "wc", "sort", "uniq", "tee", "sed", "cut", "more", "less", "awk",
+    "tr",
+];
+
+/// A filter at work.
+#[derive(Clone, Debug)]
+pub struct Filter {
+    kind: Kind,
+    /// The beginning of a line, or all lines for those that wait for the end.
+    held: String,
+    /// Lines taken so far.
+    lines: usize,
+    hits: usize,
+    /// So many lines behind the last hit are still printed.
+    left: usize,
+}
+
+#[derive(Clone, Debug)]
+enum Kind {
+    Cat,
+    Grep {
+        pattern: Regex,
+        inverted: bool,
+        count: bool,
+        quiet: bool,
+        only: bool,
+        numbers: bool,
+        after: usize,
+    },
+    Head(usize),
+    Tail(usize, bool),
+    /// `tail -n +3`
+    From(usize),
+    Count {
+        lines: bool,
+        words: bool,
+        bytes: bool,
+    },
+    Sort {
+        reversed: bool,
+        numeric: bool,
+        unique: bool,
+        column: usize,
+        between: Option<char>,
+    },
+    Uniq,
+    /// `uniq -c`
+    Uniqs,
+    Tee(Vec<String>),
+    Sed {
+        pattern: Regex,
+        by: String,
+        all: bool,
+    },
+    /// Columns, or single characters without a delimiter.
+    Cut {
+        delimiter: Option<char>,
+        fields: Vec<(usize, usize)>,
+    },
+    Awk(Awk),
+    Tr(Tr),
+}
+
+/// Cuts characters out of each line, or fields between delimiters.
+fn columns(characters: Option<&str>, fields: Option<&str>, delimiter: Option<&str>) -> Result<Kind, String> {
+    let (list, delimiter) = match characters {
+        Some(list) => (Some(list), None),
+        None => (fields, Some(delimiter.and_then(|d| d.chars().next()).unwrap_or('\t'))),
+    };
+    let fields = list.and_then(ranges).ok_or("cut: expected columns: -d : -f 1,3")?;
+    Ok(Kind::Cut { delimiter, fields })
+}
+
+impl Filter {
+    /// Returns the files to which `tee` copies its output; none for other filters.
+    pub fn tee_paths(&self) -> &[String] {
+        match &self.kind {
+            Kind::Tee(paths) => paths,
+            _ => &[],
+        }
+    }
+
+    /// Reads a filter's arguments; the files that it reads instead of standard input come back too.
+    pub fn new(words: &[String]) -> Result<(Filter, Vec<String>), String> {
+        let name = words[0].as_str();
+        let (options, mut rest): (Vec<&String>, Vec<String>) = split(name, &words[1..]);
+        if let Some(option) = options.iter().find(|option| !is_known(name, option)) {
+            return Err(format!("{name}: {option}: this option is not known here"));
+        }
+        let value_of = |letter: &str| {
+            let at = options.iter().position(|option| option.starts_with(letter))?;
+            match options[at].strip_prefix(letter) {
+                Some("") => options.get(at + 1).map(|next| next.as_str()),
+                glued => glued,
+            }
+        };
+        let has = |letter: char| options.iter().any(|o| !o.starts_with("--") && o.contains(letter));
+        let number = |default: usize| {
+            let digits = |o: &&String| o.trim_start_matches(|c: char| !c.is_ascii_digit()).parse().ok();
+            options.iter().find_map(digits).unwrap_or(default)
+        };
+        let mut first = |what: &str| match rest.is_empty() {
+            true => Err(format!("{name}: expected {what}")),
+            false => Ok(rest.remove(0)),
+        };
+        let kind = match name {
+            "cat" | "more" | "less" => Kind::Cat,
+            "grep" | "egrep" => {
+                let text = first("a pattern")?;
+                let text = if has('F') { regex::escape(&text) } else { text };
+                let text = if has('w') { format!(r"\b(?:{text})\b") } else { text };
+                let pattern = pattern(name, &text, has('i'))?;
+                let after = value_of("-A").and_then(|lines| lines.parse().ok()).unwrap_or(0);
+                let (inverted, count, quiet) = (has('v'), has('c'), has('q'));
+                Kind::Grep { pattern, inverted, count, quiet, only: has('o'), numbers: has('n'), after }
+            }
+            "head" => Kind::Head(number(10)),
+            "tail" if options.iter().any(|option| option.contains('+')) => Kind::From(number(1)),
+            "tail" => Kind::Tail(number(10), has('f')),
+            "wc" => match (has('l'), has('w'), has('c')) {
+                (false, false, false) => Kind::Count { lines: true, words: true, bytes: true },
+                (lines, words, bytes) => Kind::Count { lines, words, bytes },
+            },
+            "sort" => {
+                let key = value_of("-k")
+                    .map(|key| key.chars().take_while(char::is_ascii_digit).collect::<String>());
+                let column = key.and_then(|key| key.parse().ok()).unwrap_or(0);
+                let between = value_of("-t").and_then(|between| between.chars().next());
+                Kind::Sort { reversed: has('r'), numeric: has('n'), unique: has('u'), column, between }
+            }
+            "uniq" if has('c') => Kind::Uniqs,
+            "uniq" => Kind::Uniq,
+            "tee" => Kind::Tee(std::mem::take(&mut rest)),
+            "awk" => {
+                let between = value_of("-F").and_then(|between| between.chars().next());
+                Kind::Awk(Awk::new(&first("a program such as '{print $1}'")?, between)?)
+            }
+            "tr" => {
+                let from = first("the characters to change")?;
+                let to = if has('d') || rest.is_empty() { None } else { Some(rest.remove(0)) };
+                Kind::Tr(Tr::new(&from, to.as_deref(), has('s')))
+            }
+            "sed" => substitution(&first("s/…/…/")?)?,
+            _ => columns(value_of("-c"), value_of("-f"), value_of("-d"))?,
+        };
+        Ok((Filter { kind, held: String::new(), lines: 0, hits: 0, left: 0 }, rest))
+    }
+
+    /// Whether it waits for more of a file.
+    pub fn runs_on(&self) -> bool {
+        matches!(self.kind, Kind::Tail(_, true))
+    }
+
+    /// Takes text; what it prints, and its exit status once it has ended.
+    pub fn take(&mut self, text: &str, ended: bool) -> (String, Option<i32>) {
+        let mut out = String::new();
+        let mut held = std::mem::take(&mut self.held);
+        held.push_str(text);
+        if let Kind::Tr(tr) = &self.kind {
+            // Line breaks are characters like others to it. Several alike may come in pieces.
+            if ended {
+                return (tr.text(&held), Some(0));
+            }
+            self.held = held;
+            return (String::new(), None);
+        }
+        if !self.waits_for_all() {
+            let whole = if ended { held.len() } else { held.rfind('\n').map_or(0, |end| end + 1) };
+            for line in held[..whole].lines() {
+                if self.line(line, &mut out) {
+                    return (out, Some(0));
+                }
+            }
+            held = held.split_off(whole);
+        }
+        if !ended {
+            self.held = held;
+            return (out, None);
+        }
+        out.push_str(&self.last_words(&held));
+        let is_grep = matches!(self.kind, Kind::Grep { .. });
+        (out, Some(i32::from(is_grep && self.hits == 0)))
+    }
+
+    fn waits_for_all(&self) -> bool {
+        matches!(self.kind, Kind::Tail(..) | Kind::Count { .. } | Kind::Sort { .. } | Kind::Uniqs)
+    }
+
+    /// Takes a line; whether it was the last that is wanted.
+    fn line(&mut self, line: &str, out: &mut String) -> bool {
+        self.lines += 1;
+        let mut print = |text: &str| {
+            out.push_str(text);
+            out.push('\n');
+        };
+        match &mut self.kind {
+            Kind::Awk(awk) => {
+                if let Some(text) = awk.line(line, self.lines) {
+                    print(&text);
+                }
+            }
+            Kind::Grep { pattern, inverted, count, quiet, only, numbers, after } => {
+                let number = if *numbers { format!("{}:", self.lines) } else { String::new() };
+                if pattern.is_match(line) != *inverted {
+                    self.hits += 1;
+                    self.left = *after;
+                    if *count || *quiet {
+                        return *quiet;
+                    }
+                    match *only {
+                        true => {
+                            pattern.find_iter(line).for_each(|hit| print(&(number.clone() + hit.as_str())))
+                        }
+                        false => print(&(number + line)),
+                    }
+                } else if self.left > 0 && !*count {
+                    self.left -= 1;
+                    print(line);
+                }
+            }
+            Kind::Head(most) => {
+                if self.lines <= *most {
+                    print(line);
+                }
+                return self.lines >= *most;
+            }
+            Kind::Uniq => {
+                // What came before is remembered by its hash: lines may be long.
+                let mark =
+                    line.bytes().fold(7usize, |mark, b| mark.wrapping_mul(31).wrapping_add(usize::from(b)));
+                if self.hits != mark || self.lines == 1 {
+                    print(line);
+                }
+                self.hits = mark;
+            }
+            Kind::Sed { pattern, by, all } => match all {
+                true => print(&pattern.replace_all(line, by.as_str())),
+                false => print(&pattern.replace(line, by.as_str())),
+            },
+            Kind::From(first) if self.lines < *first => {}
+            Kind::Cut { delimiter, fields } => print(&cut(line, *delimiter, fields)),
+            _ => print(line),
+        }
+        false
+    }
+
+    fn last_words(&self, held: &str) -> String {
+        let lines = |all: Vec<&str>| all.iter().map(|line| format!("{line}\n")).collect::<String>();
+        match &self.kind {
+            Kind::Grep { count: true, .. } => format!("{}\n", self.hits),
+            Kind::Awk(awk) => awk.end().map_or_else(String::new, |sum| format!("{sum}\n")),
+            Kind::Tail(most, _) => {
+                let all: Vec<&str> = held.lines().collect();
+                lines(all[all.len().saturating_sub(*most)..].to_vec())
+            }
+            Kind::Count { lines, words, bytes } => {
+                let counts = [
+                    lines.then(|| held.matches('\n').count()),
+                    words.then(|| held.split_whitespace().count()),
+                    bytes.then_some(held.len()),
+                ];
+                let counts: Vec<String> = counts.into_iter().flatten().map(|n| n.to_string()).collect();
+                format!("{}\n", counts.join(" "))
+            }
+            Kind::Uniqs => {
+                let mut all: Vec<(usize, &str)> = Vec::new();
+                for line in held.lines() {
+                    match all.last_mut().filter(|(_, known)| *known == line) {
+                        Some((count, _)) => *count += 1,
+                        None => all.push((1, line)),
+                    }
+                }
+                all.iter().map(|(count, line)| format!("{count:7} {line}\n")).collect()
+            }
+            Kind::Sort { reversed, numeric, unique, column, between } => {
+                let key = |line: &'_ str| -> String {
+                    let parts: Vec<&str> = match between {
+                        Some(between) => line.split(*between).collect(),
+                        None => line.split_whitespace().collect(),
+                    };
+                    match column {
+                        0 => line.to_owned(),
+                        column => parts[(column - 1).min(parts.len())..].join(" "),
+                    }
+                };
+                let mut all: Vec<&str> = held.lines().collect();
+                let value = |line: &str| {
+                    let digits = line.trim_start();
+                    let end = digits.find(|c: char| !c.is_ascii_digit() && c != '-').unwrap_or(digits.len());
+                    digits[..end].parse::<i64>().unwrap_or(0)
+                };
+                all.sort_unstable();
+                if *numeric {
+                    all.sort_by_key(|line| value(&key(line)));
+                } else if *column > 0 {
+                    all.sort_by_key(|line| key(line));
+                }
+                if *unique {
+                    all.dedup();
+                }
+                if *reversed {
+                    all.reverse();
+                }
+                lines(all)
+            }
+            _ => String::new(),
+        }
+    }
+}
+
+/// Options, and the other arguments. Values of `-n 5`, `-d :` and `-f 2` stand with their options.
+fn split<'a>(name: &str, words: &'a [String]) -> (Vec<&'a String>, Vec<String>) {
+    let (mut options, mut rest) = (Vec::new(), Vec::new());
+    let mut words = words.iter();
+    while let Some(word) = words.next() {
+        let takes_value = matches!(
+            (name, word.as_str()),
+            ("head" | "tail", "-n")
+                | ("cut", "-d" | "-f" | "-c")
+                | ("awk", "-F")
+                | ("sort", "-k" | "-t")
+                | ("grep" | "egrep", "-A")
+        );
+        match word.starts_with('-') && word.len() > 1 {
+            true if word == "-e" && name != "tr" => rest.extend(words.next().cloned()),
+            true => {
+                options.push(word);
+                if takes_value {
+                    options.extend(words.next());
+                }
+            }
+            false => rest.push(word.clone()),
+        }
+    }
+    (options, rest)
+}
+
+fn pattern(name: &str, text: &str, ignores_case: bool) -> Result<Regex, String> {
+    // In basic expressions, which most people type, `\|` is what `|` is here.
+    let text = text.replace(r"\|", "|");
+    let built = regex::RegexBuilder::new(&text).case_insensitive(ignores_case).size_limit(1 << 20).build();
+    built.map_err(|_| format!("{name}: {text}: this is not a regular expression"))
+}
+
+/// Whether a filter knows an option, or the value behind one. Long ones only change how a terminal shows it.
+fn is_known(name: &str, option: &str) -> bool {
+    let letters = match name {
+        "grep" | "egrep" => "ivcqFwEePonAasI",
+        "sort" => "rnukthV",
+        "uniq" => "c",
+        "sed" => "iEr",
+        "wc" => "lwcm",
+        "tr" => "ds",
+        "tee" => "a",
+        "awk" => "F",
+        "cut" => "dfc",
+        _ => return true,
+    };
+    let glued =
+        ["-A", "-k", "-t", "-F", "-d", "-f", "-c", "-i"].iter().any(|start| option.starts_with(start));
+    !option.starts_with('-')
+        || option.starts_with("--")
+        || (glued && letters.contains(&option[1..2]))
+        || option[1..].chars().all(|letter| letters.contains(letter))
+}
+
+/// `1,3-5`
+fn ranges(text: &str) -> Option<Vec<(usize, usize)>> {
+    let range = |part: &str| match part.split_once('-') {
+        Some((from, to)) => {
+            let from = if from.is_empty() { 1 } else { from.parse().ok()? };
+            Some((from, if to.is_empty() { usize::MAX } else { to.parse().ok()? }))
+        }
+        None => part.parse().ok().map(|one| (one, one)),
+    };
+    text.split(',').map(range).collect()
+}
+
+fn cut(line: &str, delimiter: Option<char>, fields: &[(usize, usize)]) -> String {
+    let is_wanted = |place: usize| fields.iter().any(|(from, to)| (*from..=*to).contains(&place));
+    let Some(delimiter) = delimiter else {
+        return line.chars().zip(1..).filter(|(_, place)| is_wanted(*place)).map(|(c, _)| c).collect();
+    };
+    // A line without a delimiter stays whole.
+    if !line.contains(delimiter) {
+        return line.to_owned();
+    }
+    let parts = line.split(delimiter).zip(1..).filter(|(_, place)| is_wanted(*place)).map(|(part, _)| part);
+    parts.collect::<Vec<_>>().join(&delimiter.to_string())
+}
+
+/// `s/FROM/TO/g`, with any character in the place of the slash.
+fn substitution(text: &str) -> Result<Kind, String> {
+    let wrong = || format!("sed: {text}: expected s/FROM/TO/ or s/FROM/TO/g");
+    let rest = text.strip_prefix('s').ok_or_else(wrong)?;
+    let separator = rest.chars().next().ok_or_else(wrong)?;
+    let parts: Vec<&str> = rest.split(separator).collect();
+    let [_, from, to, flags] = parts[..] else { return Err(wrong()) };
+    let by = to.replace('$', "$$").replace("\\1", "${1}").replace("\\2", "${2}").replace('&', "${0}");
+    let from = from.replace(r"\(", "(").replace(r"\)", ")");
+    Ok(Kind::Sed { pattern: pattern("sed", &from, flags.contains('i'))?, by, all: flags.contains('g') })
+}
+
+/// The text of files behind each other, or what is wrong with the first that cannot be read.
+pub fn text_of(files: &Files, cwd: &str, paths: &[String]) -> Result<String, String> {
+    let mut all = String::new();
+    for path in paths {
+        let absolute = absolute(cwd, path);
+        match files.text(&absolute) {
+            Some(text) => all.push_str(text),
+            None if files.is_folder(&absolute) => return Err(format!("{path}: Is a directory")),
+            None => return Err(format!("{path}: No such file or directory")),
+        }
+    }
+    Ok(all)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn filtered(line: &str, text: &str) -> (String, Option<i32>) {
+        let words: Vec<String> = line.split(' ').map(str::to_owned).collect();
+        Filter::new(&words).unwrap().0.take(text, true)
+    }
+
+    #[test]
+    fn filters_print_what_they_should() {
+        let text = "b 1\na 2\na 2\nc";
+        for (line, out, status) in [
+            ("cat", "b 1\na 2\na 2\nc\n", 0),
+            ("grep -i A", "a 2\na 2\n", 0),
+            ("grep -c a", "2\n", 0),
+            ("grep -v a", "b 1\nc\n", 0),
+            ("grep nothing", "", 1),
+            ("head -n 1", "b 1\n", 0),
+            ("head -2", "b 1\na 2\n", 0),
+            ("tail -1", "c\n", 0),
+            ("wc -l", "3\n", 0),
+            ("sort -u", "a 2\nb 1\nc\n", 0),
+            ("uniq", "b 1\na 2\nc\n", 0),
+            ("sed s/a/x$/", "b 1\nx$ 2\nx$ 2\nc\n", 0),
+            ("cut -d1 -f1", "b \na 2\na 2\nc\n", 0),
+            ("cut -c 1-2", "b \na \na \nc\n", 0),
+            ("grep -o [ab]", "b\na\na\n", 0),
+            ("grep -n -A 1 b", "1:b 1\na 2\n", 0),
+            ("tail -n +3", "a 2\nc\n", 0),
+            ("uniq -c", "      1 b 1\n      2 a 2\n      1 c\n", 0),
+            ("sort -k2 -r", "a 2\na 2\nb 1\nc\n", 0),
+            ("sort -t x -k 1 -n -u", "a 2\nb 1\nc\n", 0),
+        ] {
+            assert_eq!(filtered(line, text), (out.to_owned(), Some(status)), "{line}");
+        }
+        assert!(Filter::new(&["grep".into(), "(".into()]).is_err());
+        assert!(Filter::new(&["sort".into(), "-R".into()]).is_err());
+        assert_eq!(cut("a:b:c:d", Some(':'), &ranges("1,3-").unwrap()), "a:c:d");
+    }
+
+    #[test]
+    fn a_filter_takes_text_however_it_is_cut() {
+        let (mut filter, _) = Filter::new(&["grep".into(), "ab".into()]).unwrap();
+        assert_eq!(filter.take("xa", false), (String::new(), None));
+        assert_eq!(filter.take("b\ny", false), ("xab\n".to_owned(), None));
+        assert_eq!(filter.take("", true), (String::new(), Some(0)));
+    }
+}

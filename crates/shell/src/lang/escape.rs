@@ -1,0 +1,19 @@
+//! Backslash escapes, as in `$'…'`, `echo -e` and `printf`.
+
+/// `\n`, `\t` and their like as the characters that they mean.
+pub fn escapes(text: &str) -> String {
+    let mut out = String::new();
+    let mut letters = text.chars();
+    while let Some(c) = letters.next() {
+        match if c == '\\' { letters.next() } else { None } {
+            None => out.push(c),
+            Some('n') => out.push('\n'),
+            Some('t') => out.push('\t'),
+            Some('r') => out.push('\r'),
+            Some('0') => out.push('\0'),
+            Some(c @ ('\\' | '\'' | '"')) => out.push(c),
+            Some(other) => out.extend(['\\', other]),
+        }
+    }
+    out
+}

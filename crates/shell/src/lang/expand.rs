@@ -1,0 +1,293 @@
+//! From the words of a command to its arguments: variables, output of commands, sums, braces, file names.
+
+use std::cell::Cell;
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use wire::sorted::SortedMap;
+
+use super::arithmetic;
+use crate::files::{Files, matches};
+use crate::lang::syntax::{Command, List, Piece, Redirect, Shape, Target, What, Word};
+
+/// How many words a pair of braces may make.
+const MOST: i64 = 100_000;
+
+/// The commands whose output stands in a command's words, in the order in which they run.
+pub fn inner_commands(command: &Command) -> Vec<Arc<List>> {
+    let mut found = Vec::new();
+    let mut look = |word: &Word| inside(word, &mut found);
+    match &command.what {
+        What::Simple { sets, words } => {
+            sets.iter().for_each(|(_, word)| look(word));
+            words.iter().for_each(&mut look);
+        }
+        What::For { values, .. } | What::Array { values, .. } => values.iter().for_each(&mut look),
+        What::Case { word, .. } => look(word),
+        _ => {}
+    }
+    for Redirect { to, .. } in &command.redirects {
+        if let Target::Read(word) | Target::Write(word) | Target::Append(word) | Target::Here(word) = to {
+            look(word);
+        }
+    }
+    found
+}
+
+fn inside(word: &Word, found: &mut Vec<Arc<List>>) {
+    for part in &word.0 {
+        match &part.piece {
+            Piece::Output(list) => found.push(list.clone()),
+            Piece::Variable(_, Shape::Or(word) | Shape::Without { pattern: word, .. }) => inside(word, found),
+            _ => {}
+        }
+    }
+}
+
+/// What words are expanded with.
+pub struct Scope<'a> {
+    /// The variables.
+    pub variables: &'a SortedMap<String, String>,
+    /// `$1` and those behind it.
+    pub arguments: &'a [String],
+    /// What sums in the words give to variables.
+    pub given: SortedMap<String, String>,
+    /// What `$RANDOM` was last, if it was asked for.
+    pub random: Cell<Option<u64>>,
+    /// The exit status of the last command.
+    pub status: i32,
+    /// What the inner commands printed, in their order.
+    pub outputs: VecDeque<String>,
+    /// For `*` and `?`.
+    pub files: &'a Files,
+    /// The working directory.
+    pub cwd: &'a str,
+}
+
+impl Scope<'_> {
+    /// All arguments that words make.
+    pub fn arguments(&mut self, words: &[Word]) -> Vec<String> {
+        let mut all = Vec::new();
+        for word in words {
+            match word.plain().map(braces) {
+                Some(several) if several.len() > 1 => all.extend(several),
+                _ => self.fields(word, &mut all),
+            }
+        }
+        all
+    }
+
+    /// One text, however many spaces it holds.
+    pub fn text(&mut self, word: &Word) -> String {
+        word.0.iter().map(|part| self.piece(&part.piece)).collect()
+    }
+
+    fn piece(&mut self, piece: &Piece) -> String {
+        match piece {
+            Piece::Text(text) => text.clone(),
+            Piece::Variable(name, shape) => self.shaped(name, shape),
+            Piece::Output(_) => self.outputs.pop_front().unwrap_or_default(),
+            Piece::Sum(text) => self.sum(text).to_string(),
+        }
+    }
+
+    /// The value of a sum.
+    pub fn sum(&mut self, text: &str) -> i64 {
+        let mut given = std::mem::take(&mut self.given);
+        let value = arithmetic::value(text, &|name| self.variable(name), &mut given);
+        self.given = given;
+        value
+    }
+
+    fn shaped(&mut self, name: &str, shape: &Shape) -> String {
+        let value = match self.several(name) {
+            Some(values) if *shape == Shape::Length => return values.len().to_string(),
+            Some(values) => values.join(" "),
+            None => self.variable(name),
+        };
+        match shape {
+            Shape::Whole => value,
+            Shape::Length => value.chars().count().to_string(),
+            Shape::Or(word) => {
+                // Its commands have run already, whether it is needed or not.
+                let other = self.text(word);
+                if value.is_empty() { other } else { value }
+            }
+            Shape::Without { end, longest, pattern } => {
+                let pattern = self.text(pattern);
+                without(&value, &pattern, *end, *longest).to_owned()
+            }
+        }
+    }
+
+    /// All values of an array, or all arguments.
+    fn several(&self, name: &str) -> Option<Vec<String>> {
+        if matches!(name, "@" | "*") {
+            return Some(self.arguments.to_vec());
+        }
+        let name = name.strip_suffix("[@]").or_else(|| name.strip_suffix("[*]"))?;
+        Some(elements(self.variables, name))
+    }
+
+    fn variable(&self, name: &str) -> String {
+        match name {
+            "?" => self.status.to_string(),
+            "#" => self.arguments.len().to_string(),
+            "0" => self.variables.get(name).cloned().unwrap_or_else(|| "bash".to_owned()),
+            "$" => "4711".to_owned(),
+            "PWD" => self.cwd.to_owned(),
+            "RANDOM" => {
+                let before = || self.variables.get(name).and_then(|text| text.parse().ok()).unwrap_or(0);
+                let next = self.random.get().unwrap_or_else(before);
+                let next =
+                    next.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+                self.random.set(Some(next));
+                (next >> 49).to_string()
+            }
+            _ if name.starts_with(|c: char| c.is_ascii_digit()) => {
+                let place = name.parse::<usize>().ok().and_then(|place| place.checked_sub(1));
+                place.and_then(|place| self.arguments.get(place)).cloned().unwrap_or_default()
+            }
+            _ => match name.strip_suffix(']').and_then(|name| name.split_once('[')) {
+                Some((array, place)) => {
+                    let place = arithmetic::value(place, &|name| self.variable(name), &mut SortedMap::new());
+                    self.variables.get(&format!("{array}[{place}]")).cloned().unwrap_or_default()
+                }
+                None => self.variables.get(name).cloned().unwrap_or_default(),
+            },
+        }
+    }
+
+    fn fields(&mut self, word: &Word, all: &mut Vec<String>) {
+        let mut field: Option<String> = None;
+        let mut pattern = false;
+        for part in &word.0 {
+            // `"$@"` and `"${NAME[@]}"` are as many arguments as there are values.
+            if let Piece::Variable(name, Shape::Whole) = &part.piece
+                && (name == "@" || name.ends_with("[@]"))
+                && let Some(mut values) = self.several(name)
+            {
+                let Some(last) = values.pop() else { continue };
+                for value in values {
+                    field.get_or_insert_default().push_str(&value);
+                    all.extend(field.take());
+                }
+                field.get_or_insert_default().push_str(&last);
+                continue;
+            }
+            let text = self.piece(&part.piece);
+            if part.quoted || matches!(part.piece, Piece::Text(_)) {
+                pattern |= !part.quoted && text.contains(['*', '?']);
+                field.get_or_insert_default().push_str(&text);
+                continue;
+            }
+            if text.starts_with(char::is_whitespace) {
+                all.extend(field.take());
+            }
+            let mut split = text.split_whitespace().peekable();
+            while let Some(next) = split.next() {
+                field.get_or_insert_default().push_str(next);
+                if split.peek().is_some() || text.ends_with(char::is_whitespace) {
+                    all.extend(field.take());
+                }
+            }
+        }
+        let Some(field) = field else { return };
+        let found = if pattern { self.files.matching(self.cwd, &field) } else { Vec::new() };
+        if found.is_empty() { all.push(field) } else { all.extend(found) }
+    }
+}
+
+/// The values of an array: each has its place behind the name.
+pub fn elements(variables: &SortedMap<String, String>, name: &str) -> Vec<String> {
+    (0..).map_while(|place: usize| variables.get(&format!("{name}[{place}]")).cloned()).collect()
+}
+
+/// A text without what fits a pattern at one of its ends.
+fn without<'a>(text: &'a str, pattern: &str, end: bool, longest: bool) -> &'a str {
+    let mut cuts: Vec<usize> = text.char_indices().map(|(at, _)| at).chain([text.len()]).collect();
+    if end != longest {
+        cuts.reverse();
+    }
+    let fits = |cut: &usize| {
+        let (front, back) = text.split_at(*cut);
+        matches(pattern.as_bytes(), if end { back } else { front }.as_bytes())
+    };
+    match cuts.into_iter().find(fits) {
+        Some(cut) if end => &text[..cut],
+        Some(cut) => &text[cut..],
+        None => text,
+    }
+}
+
+/// `{1..10}` and `{a,b}`, with what stands before and behind.
+fn braces(text: &str) -> Vec<String> {
+    let whole = || vec![text.to_owned()];
+    let Some((before, rest)) = text.split_once('{') else { return whole() };
+    let Some((inner, after)) = rest.split_once('}') else { return whole() };
+    let inner: Vec<String> = match inner.split_once("..") {
+        Some((from, to)) => match (from.parse::<i64>(), to.parse::<i64>()) {
+            (Ok(from), Ok(to)) if from.abs_diff(to) < MOST as u64 => match from <= to {
+                true => (from..=to).map(|n| n.to_string()).collect(),
+                false => (to..=from).rev().map(|n| n.to_string()).collect(),
+            },
+            _ => return whole(),
+        },
+        None if inner.contains(',') => inner.split(',').map(str::to_owned).collect(),
+        None => return whole(),
+    };
+    inner.iter().map(|one| format!("{before}{one}{after}")).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::lang::parse::parse;
+
+    fn arguments(line: &str) -> Vec<String> {
+        let list = parse(line).unwrap();
+        let What::Simple { words, .. } = &list.0[0].first.commands[0].what else { panic!("{list:?}") };
+        let variables = [("i", "4"), ("two", "a b"), ("l[0]", "x y"), ("l[1]", "z"), ("f", "a.b.c")];
+        let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
+        let outputs = VecDeque::from(["1\n2\n3".to_owned()]);
+        let files = Files::default();
+        let arguments = ["one".to_owned(), "t w o".to_owned()];
+        let given = SortedMap::new();
+        let mut scope = Scope {
+            variables: &variables,
+            arguments: &arguments,
+            given,
+            random: Cell::default(),
+            status: 3,
+            outputs,
+            files: &files,
+            cwd: "/",
+        };
+        scope.arguments(words)
+    }
+
+    #[test]
+    fn variables_braces_and_sums() {
+        assert_eq!(arguments("$two \"$two\" x$two"), ["a", "b", "a b", "xa", "b"]);
+        assert_eq!(
+            arguments("{1..3} f-{a,b}.txt '{1..3}' {x}"),
+            ["1", "2", "3", "f-a.txt", "f-b.txt", "{1..3}", "{x}"]
+        );
+        assert_eq!(arguments("$((i+1)) $(( (2 + $i) * 3 )) $((1/0)) $?"), ["5", "18", "0", "3"]);
+        assert_eq!(arguments("$(seq 3) ${none:-there} $none"), ["1", "2", "3", "there"]);
+        assert_eq!(arguments("${none:-${none:-$i}} ${none:-$(seq 3)}"), ["4", "1", "2", "3"]);
+    }
+
+    #[test]
+    fn arguments_arrays_and_parts_of_values() {
+        assert_eq!(arguments("$# $1 \"$2\" $3 \"a$@b\""), ["2", "one", "t w o", "aone", "t w ob"]);
+        assert_eq!(
+            arguments("\"${l[@]}\" ${#l[@]} ${l[1]} ${l[i-3]} \"${l[*]}\""),
+            ["x y", "z", "2", "z", "z", "x y z"]
+        );
+        assert_eq!(
+            arguments("${f%.*} ${f%%.*} ${f#*.} ${f##*.} ${f%x} ${#f}"),
+            ["a.b", "a", "b.c", "c", "a.b.c", "5"]
+        );
+    }
+}

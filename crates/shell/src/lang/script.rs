@@ -1,0 +1,538 @@
+//! Runs scripts. A script is a stack of places in lists, loops and pipelines, so it can wait anywhere and be copied.
+
+use std::cell::Cell;
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use wire::sorted::SortedMap;
+
+use super::expand::{Scope, elements, inner_commands};
+use super::state::{Frame, Io, Pipe, Script, Sink, Source, State, TaskId};
+use super::syntax::{BOTH, Command, Item, List, Pipeline, Target, What, Word};
+use crate::files::{Files, absolute, matches};
+
+/// So many steps take no time; a script that never waits is slowed down after them.
+const AT_ONCE: u32 = 20_000;
+/// What a round of a loop takes at least, in nanoseconds.
+const ROUND: u64 = 1_000_000;
+
+/// What becomes of a command.
+pub enum Outcome<Body> {
+    /// It has ended.
+    Ended(i32),
+    /// It goes on as a task of its own.
+    Runs(Body),
+    /// It does nothing for so many nanoseconds.
+    Sleeps(u64),
+    /// It waits for others.
+    Waits(Vec<TaskId>),
+    /// It is a list of commands, with arguments of its own if it is a function.
+    Calls(Arc<List>, Option<Vec<String>>),
+}
+
+/// The services that a script needs from the machine on which it runs.
+pub trait Context {
+    /// The body of a task: a script, or a command that keeps running.
+    type Body: From<Script>;
+
+    /// Runs a command that is not part of the language. `words` is not empty.
+    fn run(&mut self, script: &mut Script, io: &Io, words: Vec<String>) -> Outcome<Self::Body>;
+    /// Starts a task within a job. If it `owns_pipes`, those of `io` are closed when it ends.
+    fn spawn(&mut self, job: TaskId, body: Self::Body, io: Io, owns_pipes: bool) -> TaskId;
+    /// Starts a background job that `jobs` lists as `text`. Returns its number and its first task.
+    fn spawn_job(&mut self, script: Script, io: Io, text: String) -> (u32, TaskId);
+    /// Removes a task. Returns its last state, and its script if it is one.
+    fn reap(&mut self, task: TaskId) -> Option<(State, Option<Script>)>;
+    /// Registers a pipe and returns its number.
+    fn add_pipe(&mut self, pipe: Pipe) -> u32;
+    fn pipes(&mut self) -> &mut SortedMap<u32, Pipe>;
+    fn files(&mut self) -> &mut Files;
+    fn write(&mut self, sink: &Sink, text: &str);
+    /// Returns the virtual time in nanoseconds, or `None` while there is no cluster.
+    fn now(&self) -> Option<u64>;
+    /// Whether the session has ended, which ends every script.
+    fn has_exited(&self) -> bool;
+}
+
+/// A command's words and redirections, expanded.
+struct Expanded {
+    sets: Vec<(String, String)>,
+    words: Vec<String>,
+    /// What sums have given to variables.
+    given: SortedMap<String, String>,
+    redirects: Vec<(u8, To)>,
+}
+
+enum To {
+    Read(String),
+    Write(String, bool),
+    Here(String),
+    Same(u8),
+}
+
+/// Gives an array its values, each under the name with its place behind it, and the first under the name alone.
+fn set_array(variables: &mut SortedMap<String, String>, name: &str, adds: bool, values: Vec<String>) {
+    let mut all = if adds { elements(variables, name) } else { Vec::new() };
+    let inside = format!("{name}[");
+    variables.retain(|known, _| !known.starts_with(&inside));
+    all.extend(values);
+    variables.insert(name.to_owned(), all.first().cloned().unwrap_or_default());
+    variables.extend(all.into_iter().enumerate().map(|(place, value)| (format!("{name}[{place}]"), value)));
+}
+
+/// Whether a script goes on until somebody ends it.
+pub fn runs_on(script: &Script) -> bool {
+    let always = |test: &List| match test.0.as_slice() {
+        [Item { first: Pipeline { negated: false, commands }, rest, .. }] if rest.is_empty() => {
+            match &commands[..] {
+                [Command { what: What::Sum(text), .. }] => text.trim() == "1",
+                [Command { what: What::Simple { words, .. }, .. }] => {
+                    let words: Vec<&str> = words.iter().filter_map(|word| word.plain()).collect();
+                    matches!(words[..], ["true" | ":" | "sleep", ..] | ["[", "1" | "true", "]"])
+                }
+                _ => false,
+            }
+        }
+        // `for ((;;))`
+        [_, Item { text, .. }] => text == "((1))",
+        _ => false,
+    };
+    script.frames.iter().any(|frame| matches!(frame, Frame::Loop { until: false, test, .. } if always(test)))
+}
+
+fn one_command(command: Command, text: String) -> List {
+    let first = Pipeline { negated: false, commands: vec![command] };
+    List(vec![Item { first, rest: Vec::new(), background: false, text }])
+}
+
+/// Runs scripts on a [`Context`].
+pub struct Interpreter<'a, C> {
+    pub context: &'a mut C,
+}
+
+impl<C: Context> Interpreter<'_, C> {
+    /// Lets a script go on until it waits.
+    pub fn run_script(&mut self, job: TaskId, script: &mut Script, io: &Io) -> State {
+        for _ in 0..AT_ONCE {
+            if self.context.has_exited() {
+                return State::Ended(script.status);
+            }
+            if let Some(state) = self.step(job, script, io) {
+                return state;
+            }
+        }
+        State::Asleep(self.context.now().unwrap_or(0) + ROUND)
+    }
+
+    /// One step; what the script waits for, if it does.
+    fn step(&mut self, job: TaskId, script: &mut Script, io: &Io) -> Option<State> {
+        let Some(frame) = script.frames.pop() else { return Some(State::Ended(script.status)) };
+        match frame {
+            Frame::List(list, at) => {
+                let item = list.0.get(at).cloned()?;
+                script.frames.push(Frame::List(list, at + 1));
+                self.item(job, script, io, item)
+            }
+            Frame::Chain(mut rest) => {
+                let (joint, pipeline) = rest.pop()?;
+                script.frames.push(Frame::Chain(rest));
+                let wanted = (joint == super::syntax::Joint::And) == (script.status == 0);
+                if wanted { self.pipeline(job, script, io, pipeline) } else { None }
+            }
+            Frame::Command(command, outputs, pipe) => self.command(job, script, io, *command, outputs, pipe),
+            Frame::Join(tasks) => {
+                for id in tasks {
+                    let Some((state, inner)) = self.context.reap(id) else { continue };
+                    if let State::Ended(status) = state {
+                        script.status = status;
+                    }
+                    if let Some(inner) = inner
+                        && inner.shares
+                    {
+                        script.place = inner.place;
+                    }
+                }
+                None
+            }
+            Frame::Not => {
+                script.status = i32::from(script.status == 0);
+                None
+            }
+            Frame::Call(arguments, locals) => {
+                script.place.arguments = arguments;
+                for (name, before) in locals {
+                    match before {
+                        Some(value) => script.place.variables.insert(name, value),
+                        None => script.place.variables.remove(&name),
+                    };
+                }
+                None
+            }
+            Frame::Read(names, between, input) => self.read_line(script, names, between, input),
+            frame => self.repeat(script, frame),
+        }
+    }
+
+    /// `read`: a line of what a command before this one prints, or of a file.
+    fn read_line(
+        &mut self,
+        script: &mut Script,
+        names: Vec<String>,
+        between: String,
+        input: Source,
+    ) -> Option<State> {
+        let pipe = match input {
+            Source::Pipe(pipe) => self.context.pipes().get_mut(&pipe),
+            _ => None,
+        };
+        let Some(pipe) = pipe.filter(|pipe| !pipe.closed || !pipe.text.is_empty()) else {
+            script.status = 1;
+            return None;
+        };
+        let Some(end) = pipe.text.find('\n').or_else(|| pipe.closed.then_some(pipe.text.len())) else {
+            script.frames.push(Frame::Read(names, between, input));
+            return Some(State::Runs);
+        };
+        let rest = pipe.text.split_off((end + 1).min(pipe.text.len()));
+        let line = std::mem::replace(&mut pipe.text, rest);
+        let is_between = |c: char| between.contains(c);
+        let mut left = line.trim_end_matches('\n').trim_matches(|c: char| c.is_whitespace() && is_between(c));
+        let (last, others) = names.split_last()?;
+        for name in others {
+            let (value, rest) = left.split_once(is_between).unwrap_or((left, ""));
+            script.place.variables.insert(name.clone(), value.to_owned());
+            left = rest.trim_start_matches(|c: char| c.is_whitespace() && is_between(c));
+        }
+        script.place.variables.insert(last.clone(), left.to_owned());
+        script.status = 0;
+        None
+    }
+
+    /// Loops and branches: a test has ended, or what depended on it.
+    fn repeat(&mut self, script: &mut Script, frame: Frame) -> Option<State> {
+        match frame {
+            Frame::Loop { until, test, body, testing: true } => {
+                if (script.status == 0) == until {
+                    script.status = 0;
+                    return None;
+                }
+                script.frames.push(Frame::Loop { until, test, body: body.clone(), testing: false });
+                script.frames.push(Frame::List(body, 0));
+            }
+            Frame::Loop { until, test, body, testing: false } => {
+                script.frames.push(Frame::Loop { until, test: test.clone(), body, testing: true });
+                script.frames.push(Frame::List(test, 0));
+                // Without a cluster there is no time yet; `run_script` notices a loop without end.
+                return self.context.now().map(|now| State::Asleep(now + ROUND));
+            }
+            Frame::For(name, mut values, body) => {
+                let value = values.pop()?;
+                script.place.variables.insert(name.clone(), value);
+                script.frames.push(Frame::For(name, values, body.clone()));
+                script.frames.push(Frame::List(body, 0));
+            }
+            Frame::If(mut arms, other, true) => {
+                let (_, then) = arms.pop()?;
+                script.frames.push(match script.status {
+                    0 => Frame::List(then, 0),
+                    _ => Frame::If(arms, other, false),
+                });
+            }
+            Frame::If(arms, other, false) => match (arms.last().cloned(), other) {
+                (Some((test, _)), other) => {
+                    script.frames.push(Frame::If(arms, other, true));
+                    script.frames.push(Frame::List(test, 0));
+                }
+                (None, Some(other)) => script.frames.push(Frame::List(other, 0)),
+                (None, None) => script.status = 0,
+            },
+            _ => {}
+        }
+        None
+    }
+
+    fn item(&mut self, job: TaskId, script: &mut Script, io: &Io, mut item: Item) -> Option<State> {
+        if !item.background {
+            script.frames.push(Frame::Chain(item.rest.into_iter().rev().collect()));
+            return self.pipeline(job, script, io, item.first);
+        }
+        item.background = false;
+        let text = item.text.clone();
+        let behind = Script::new(List(vec![item]), script.place.clone(), 0);
+        let io = Io { input: Source::Nothing, ..io.clone() };
+        let (number, task) = self.context.spawn_job(behind, io.clone(), text);
+        self.context.write(&io.err, &format!("[{number}] {task}\n"));
+        script.place.variables.insert("!".to_owned(), task.to_string());
+        script.status = 0;
+        None
+    }
+
+    fn pipeline(
+        &mut self,
+        job: TaskId,
+        script: &mut Script,
+        io: &Io,
+        mut pipeline: Pipeline,
+    ) -> Option<State> {
+        if pipeline.negated {
+            script.frames.push(Frame::Not);
+        }
+        if pipeline.commands.len() == 1 {
+            let command = pipeline.commands.remove(0);
+            script.frames.push(Frame::Command(Box::new(command), Vec::new(), None));
+            return None;
+        }
+        let last = pipeline.commands.len() - 1;
+        let mut input = io.input;
+        let mut tasks = Vec::new();
+        for (at, command) in pipeline.commands.into_iter().enumerate() {
+            let mut own = Io { input, ..io.clone() };
+            if at < last {
+                let pipe = self.context.add_pipe(Pipe::default());
+                own.out = Sink::Pipe(pipe);
+                input = Source::Pipe(pipe);
+            }
+            let part = Script::new(one_command(command, String::new()), script.place.clone(), script.status);
+            tasks.push(self.context.spawn(job, part.into(), own, true));
+        }
+        script.frames.push(Frame::Join(tasks.clone()));
+        Some(State::Waits(tasks))
+    }
+
+    fn command(
+        &mut self,
+        job: TaskId,
+        script: &mut Script,
+        io: &Io,
+        command: Command,
+        mut outputs: Vec<String>,
+        pipe: Option<u32>,
+    ) -> Option<State> {
+        if let Some(pipe) = pipe.and_then(|pipe| self.context.pipes().remove(&pipe)) {
+            outputs.push(pipe.text.trim_end_matches('\n').to_owned());
+        }
+        if let Some(list) = inner_commands(&command).get(outputs.len()) {
+            let pipe = self.context.add_pipe(Pipe::default());
+            let inner = Script {
+                frames: vec![Frame::List(list.clone(), 0)],
+                place: script.place.clone(),
+                ..Script::default()
+            };
+            let input = if matches!(io.input, Source::Pipe(_)) { io.input } else { Source::Nothing };
+            let own = Io { input, out: Sink::Pipe(pipe), err: io.err.clone() };
+            let task = self.context.spawn(job, inner.into(), own, false);
+            script.frames.push(Frame::Command(Box::new(command), outputs, Some(pipe)));
+            script.frames.push(Frame::Join(vec![task]));
+            return Some(State::Waits(vec![task]));
+        }
+        let mut expanded = self.expanded(script, &command, outputs.into());
+        script.place.variables.extend(std::mem::take(&mut expanded.given));
+        let io = match self.redirected(&script.place.cwd, &expanded.redirects, io) {
+            Ok(io) => io,
+            Err(why) => {
+                self.context.write(&io.err, &format!("bash: {why}\n"));
+                script.status = 1;
+                return None;
+            }
+        };
+        match command.what {
+            What::Simple { .. } => self.simple(job, script, &io, expanded, !command.redirects.is_empty()),
+            What::Sum(_) => {
+                script.status = i32::from(expanded.words[0] == "0");
+                None
+            }
+            What::Function { name, body } => {
+                script.place.functions.insert(name, body);
+                script.status = 0;
+                None
+            }
+            What::Array { name, adds, .. } => {
+                set_array(&mut script.place.variables, &name, adds, expanded.words);
+                script.status = 0;
+                None
+            }
+            What::Apart(list) => {
+                let frames = vec![Frame::List(list, 0)];
+                let inner = Script { frames, place: script.place.clone(), ..Script::default() };
+                Some(self.join(job, script, inner.into(), io))
+            }
+            what if !command.redirects.is_empty() => {
+                let inner = one_command(Command { what, redirects: Vec::new() }, String::new());
+                let inner =
+                    Script { shares: true, ..Script::new(inner, script.place.clone(), script.status) };
+                Some(self.join(job, script, inner.into(), io))
+            }
+            what => {
+                let frame = entered(script, what, expanded.words);
+                script.frames.push(frame);
+                None
+            }
+        }
+    }
+
+    fn expanded(&mut self, script: &Script, command: &Command, outputs: VecDeque<String>) -> Expanded {
+        let place = &script.place;
+        let mut scope = Scope {
+            variables: &place.variables,
+            arguments: &place.arguments,
+            given: SortedMap::new(),
+            random: Cell::default(),
+            status: script.status,
+            outputs,
+            files: self.context.files(),
+            cwd: &place.cwd,
+        };
+        let (mut sets, mut words) = (Vec::new(), Vec::new());
+        match &command.what {
+            What::Simple { sets: given, words: all } => {
+                sets = given.iter().map(|(name, word)| (name.clone(), scope.text(word))).collect();
+                words = scope.arguments(all);
+            }
+            What::For { values, .. } | What::Array { values, .. } => words = scope.arguments(values),
+            What::Sum(text) => words.push(scope.sum(text).to_string()),
+            // The number of the branch whose pattern fits.
+            What::Case { word, arms } => {
+                let text = scope.text(word);
+                let mut fits = |pattern: &Word| matches(scope.text(pattern).as_bytes(), text.as_bytes());
+                let arm = arms.iter().position(|(patterns, _)| patterns.iter().any(&mut fits));
+                words.push(arm.map_or_else(String::new, |arm| arm.to_string()));
+            }
+            _ => {}
+        }
+        let redirects = command.redirects.iter().map(|redirect| {
+            let to = match &redirect.to {
+                Target::Read(word) => To::Read(scope.text(word)),
+                Target::Write(word) => To::Write(scope.text(word), false),
+                Target::Append(word) => To::Write(scope.text(word), true),
+                // What a command has printed has lost its last line break.
+                Target::Here(word) if word.0.iter().all(|part| !part.quoted) => match scope.text(word) {
+                    text if text.is_empty() => To::Here(text),
+                    text => To::Here(text + "\n"),
+                },
+                Target::Here(word) => To::Here(scope.text(word)),
+                Target::Same(fd) => To::Same(*fd),
+            };
+            (redirect.fd, to)
+        });
+        let redirects = redirects.collect();
+        scope.given.extend(scope.random.get().map(|state| ("RANDOM".to_owned(), state.to_string())));
+        Expanded { sets, words, given: scope.given, redirects }
+    }
+
+    fn redirected(&mut self, cwd: &str, redirects: &[(u8, To)], io: &Io) -> Result<Io, String> {
+        let mut io = io.clone();
+        for (fd, to) in redirects {
+            let sink = match to {
+                To::Here(text) => {
+                    io.input = Source::Pipe(self.context.add_pipe(Pipe::full(text.clone())));
+                    continue;
+                }
+                To::Read(path) => {
+                    let text = match path.as_str() {
+                        "/dev/null" => "".into(),
+                        _ => self
+                            .context
+                            .files()
+                            .text(&absolute(cwd, path))
+                            .cloned()
+                            .ok_or(format!("{path}: No such file or directory"))?,
+                    };
+                    io.input = Source::Pipe(self.context.add_pipe(Pipe::full(text.to_string())));
+                    continue;
+                }
+                To::Write(path, _) if path == "/dev/null" => Sink::Nothing,
+                To::Write(path, append) => {
+                    let absolute = absolute(cwd, path);
+                    self.context
+                        .files()
+                        .write(&absolute, "", *append)
+                        .map_err(|why| format!("{path}: {why}"))?;
+                    Sink::File(absolute)
+                }
+                To::Same(2) => io.err.clone(),
+                To::Same(_) => io.out.clone(),
+            };
+            if *fd == 1 || *fd == BOTH {
+                io.out = sink.clone();
+            }
+            if *fd == 2 || *fd == BOTH {
+                io.err = sink;
+            }
+        }
+        Ok(io)
+    }
+
+    /// A command; `apart` if it reads or prints elsewhere than its script.
+    fn simple(
+        &mut self,
+        job: TaskId,
+        script: &mut Script,
+        io: &Io,
+        expanded: Expanded,
+        apart: bool,
+    ) -> Option<State> {
+        if expanded.words.is_empty() {
+            script.place.variables.extend(expanded.sets);
+            script.status = 0;
+            return None;
+        }
+        if expanded.words[0] == "read" {
+            let names = expanded.words[1..].iter().filter(|word| !word.starts_with('-')).cloned().collect();
+            let split = expanded.sets.into_iter().find(|(name, _)| name == "IFS");
+            let between = split.map_or_else(|| " \t".to_owned(), |(_, between)| between);
+            script.frames.push(Frame::Read(names, between, io.input));
+            return None;
+        }
+        match self.context.run(script, io, expanded.words) {
+            Outcome::Ended(status) => {
+                script.status = status;
+                None
+            }
+            Outcome::Runs(body) => Some(self.join(job, script, body, io.clone())),
+            Outcome::Sleeps(span) => {
+                script.status = 0;
+                Some(State::Asleep(self.context.now().unwrap_or(0) + span))
+            }
+            Outcome::Waits(tasks) => Some(State::Waits(tasks)),
+            Outcome::Calls(list, arguments) => {
+                let mut frames = Vec::new();
+                if let Some(arguments) = arguments {
+                    let before = std::mem::replace(&mut script.place.arguments, arguments);
+                    frames.push(Frame::Call(before, Vec::new()));
+                }
+                frames.push(Frame::List(list, 0));
+                if !apart {
+                    script.frames.append(&mut frames);
+                    return None;
+                }
+                let inner = Script { frames, place: script.place.clone(), shares: true, ..Script::default() };
+                Some(self.join(job, script, inner.into(), io.clone()))
+            }
+        }
+    }
+
+    fn join(&mut self, job: TaskId, script: &mut Script, body: C::Body, io: Io) -> State {
+        let task = self.context.spawn(job, body, io, false);
+        script.frames.push(Frame::Join(vec![task]));
+        State::Waits(vec![task])
+    }
+}
+
+/// What a command of several lists goes on with, once its own words are known.
+fn entered(script: &mut Script, what: What, words: Vec<String>) -> Frame {
+    match what {
+        What::Loop { until, first, test, body } => {
+            script.frames.push(Frame::Loop { until, test: test.clone(), body, testing: true });
+            Frame::List(first.unwrap_or(test), 0)
+        }
+        What::Case { arms, .. } => {
+            script.status = 0;
+            let chosen = words[0].parse().ok().and_then(|arm: usize| arms.get(arm));
+            Frame::List(chosen.map_or_else(Arc::default, |(_, list)| list.clone()), 0)
+        }
+        What::For { name, body, .. } => Frame::For(name, words.into_iter().rev().collect(), body),
+        What::If { arms, other } => Frame::If(arms.into_iter().rev().collect(), other, false),
+        What::Group(list) => Frame::List(list, 0),
+        _ => Frame::List(Arc::default(), 0),
+    }
+}

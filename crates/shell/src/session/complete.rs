@@ -1,0 +1,78 @@
+//! What a word that was begun may become.
+
+use crate::files::absolute;
+use crate::host::Host;
+
+/// Commands that people look for, besides Kafka's tools.
+const COMMANDS: [&str; 25] = [
+    "back", "cat", "cd", "cp", "docker", "echo", "exit", "fg", "for", "grep", "help", "history", "jobs",
+    "kill", "ls", "pace", "rate", "save", "sleep", "status", "tab", "wait", "watch", "while", "why",
+];
+
+const VERBS: [&str; 12] =
+    ["compose", "down", "exec", "kill", "logs", "pause", "ps", "restart", "start", "stop", "unpause", "up"];
+
+impl Host {
+    /// The words that begin as the last one of a line does.
+    pub(super) fn completions(&self, line: &str) -> Vec<String> {
+        let command = line.rsplit(['|', ';', '&']).next().unwrap_or_default().trim_start();
+        let mut words: Vec<&str> = command.split_whitespace().collect();
+        let last = if command.ends_with(char::is_whitespace) { "" } else { words.pop().unwrap_or_default() };
+        let tool = words.iter().find_map(|word| crate::words::kafka_tool(word));
+        let before = words.last().copied().unwrap_or_default();
+        let mut all: Vec<String> = match (&tool, before) {
+            (_, "--topic") => self.topics(),
+            (_, "--group") => {
+                self.lab.as_ref().map_or_else(Vec::new, |lab| lab.groups().into_iter().collect())
+            }
+            (_, "--bootstrap-server") => self.addresses(),
+            (Some(tool), _) if last.starts_with('-') || (last.is_empty() && !before.starts_with('-')) => {
+                options(tool)
+            }
+            (None, "docker") => VERBS.map(str::to_owned).to_vec(),
+            (None, _) if words.first().is_some_and(|word| word.starts_with("docker")) => {
+                let lab = self.lab.as_ref();
+                let nodes =
+                    lab.iter().flat_map(|lab| lab.nodes().iter().map(move |node| lab.shown(&node.name)));
+                let tools = sim::scenario::tools().into_iter().map(str::to_owned);
+                nodes.chain(VERBS.map(str::to_owned)).chain(tools).collect()
+            }
+            (None, "") if !last.contains('/') => {
+                let tools = sim::scenario::tools().into_iter();
+                tools.chain(COMMANDS).map(str::to_owned).collect()
+            }
+            _ => self.paths(last),
+        };
+        all.retain(|word| word.starts_with(last));
+        all.sort();
+        all.dedup();
+        all
+    }
+
+    fn topics(&self) -> Vec<String> {
+        let look = self.lab.as_ref().and_then(|lab| lab.look());
+        let partitions = look.iter().flat_map(|look| look.player.observer.partitions.keys());
+        partitions.map(|(topic, _)| topic.clone()).collect()
+    }
+
+    fn paths(&self, begun: &str) -> Vec<String> {
+        let folder = begun.rsplit_once('/').map_or("", |(folder, _)| folder);
+        let cwd = self.tabs.get(self.here).map_or("/", |tab| tab.place.cwd.as_str());
+        let before = if begun.contains('/') { format!("{folder}/") } else { String::new() };
+        let names = self
+            .files
+            .names(&absolute(cwd, if begun.starts_with('/') && folder.is_empty() { "/" } else { folder }));
+        names.into_iter().map(|name| format!("{before}{name}")).collect()
+    }
+}
+
+fn options(tool: &str) -> Vec<String> {
+    let text = client::command::help_text(tool).unwrap_or_default();
+    let starts = text.split_whitespace().map(|word| word.trim_matches(|c: char| "[],.;".contains(c)));
+    let is_option = |word: &&str| {
+        word.strip_prefix("--").is_some_and(|name| {
+            name.len() > 1 && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-' || c == '.')
+        })
+    };
+    starts.filter(is_option).map(str::to_owned).collect()
+}

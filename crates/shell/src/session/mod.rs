@@ -1,0 +1,693 @@
+//! A session: lines in, what a terminal shows out, and the way back.
+
+mod complete;
+mod history;
+mod scheduler;
+mod time;
+
+use serde_json::{Value, json};
+
+use crate::cluster::alias::Alias;
+use crate::cluster::lab::Setup;
+use crate::cluster::status;
+use crate::cluster::step::Deed;
+use crate::commands::{self, filters, jobs};
+use crate::files::{HOME, absolute};
+use crate::host::task::Body;
+use crate::host::{Host, Tab};
+use crate::lang::parse::{Unread, parse};
+use crate::lang::state::{Place, Script, Source, State, TaskId};
+use crate::lang::syntax::List;
+use crate::tutorial::paste::{self, FileText, Typed};
+use crate::tutorial::windows;
+use crate::words::span;
+use history::{Past, Then};
+use scheduler::TYPING;
+
+/// The title of a saved session.
+const TITLE: &str = "A session on the lab host";
+
+/// So much of what was printed is compared with the sample output of a sheet, in bytes.
+const SHOWN: usize = 16 << 10;
+
+/// What a line led to.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Reply {
+    /// What a terminal shows.
+    pub text: String,
+    /// Files to write: name and text.
+    pub files: Vec<(String, String)>,
+    /// A file of the lab host to edit, with its text; [`Shell::edited`] takes it back.
+    pub edit: Option<(String, String)>,
+    /// Whether the shell was left.
+    pub left: bool,
+}
+
+/// A shell on the lab host.
+#[derive(Clone)]
+pub struct Shell {
+    host: Host,
+    past: Past,
+    /// How many virtual seconds pass in a second in which somebody types.
+    pace: Option<f64>,
+    /// Virtual nanoseconds that have not passed yet.
+    owed: u64,
+    /// The beginning of a command of which the rest is still to come.
+    begun: String,
+    /// The text of a file that somebody pastes.
+    file: Option<FileText>,
+    /// Whether it was said that lines are left out.
+    skipped: bool,
+    /// How often it was said what happens to a command that runs on.
+    explained: u32,
+    /// What is known of the sheet that the lines come from.
+    sheet: Sheet,
+}
+
+/// How a sheet is written, as far as its lines have shown it.
+#[derive(Clone, Debug, Default)]
+struct Sheet {
+    /// All lines come from one, also those that come one by one.
+    always: bool,
+    /// This line comes from one: nobody has typed it.
+    pasted: bool,
+    /// Its commands have prompts, so what has none may be their output.
+    prompts: bool,
+    /// What stands before the command that was begun, if anything does.
+    prompt: Option<String>,
+    /// This line stands below sample output, such as the header of a table.
+    below_output: bool,
+    /// Its messages have a `>` before them.
+    marked: bool,
+    /// The line before this one was empty.
+    after_blank: bool,
+}
+
+impl Shell {
+    /// A shell whose cluster starts when it is needed: three brokers and a controller, or those of a scenario file.
+    pub fn new(scenario: Option<Value>, seed: u64) -> Shell {
+        let document = scenario.unwrap_or_else(|| {
+            json!({
+                "title": TITLE,
+                "cluster": {
+                    "brokers": 3,
+                    "controllers": 1,
+                    "config": { "auto.create.topics.enable": true, "group.initial.rebalance.delay.ms": 0 },
+                },
+            })
+        });
+        let mut document = document;
+        document["limit"] = crate::LIMIT.into();
+        let host = Host::new(Setup { document, seed, aliases: Vec::new() });
+        let (past, pace, owed, sheet) = (Past::default(), None, 0, Sheet::default());
+        Shell {
+            host,
+            past,
+            pace,
+            owed,
+            begun: String::new(),
+            file: None,
+            skipped: false,
+            explained: 0,
+            sheet,
+        }
+    }
+
+    /// The same for lines that come from a sheet one by one, and not from somebody who types: what looks like sample
+    /// output is left out.
+    pub fn with_sheet(mut self) -> Shell {
+        self.sheet.always = true;
+        self
+    }
+
+    /// The same with the names and the files that its cluster comes from: they lie on the lab host.
+    pub fn with_files(mut self, aliases: Vec<Alias>, files: &[(String, String)]) -> Shell {
+        self.host.setup.aliases = aliases;
+        for (name, text) in files {
+            let last = name.rsplit(['/', '\\']).next().unwrap_or(name);
+            let folder = if last.ends_with(".properties") { "/opt/kafka/config" } else { crate::files::HOME };
+            if let Err(why) = self.host.files.write(&format!("{folder}/{last}"), text, false) {
+                self.host.note(&format!("{last}: {why}"));
+            }
+        }
+        self
+    }
+
+    /// What stands before the line that is typed: the time, and what does not run.
+    pub fn prompt(&self) -> String {
+        let tab = &self.host.tabs[self.host.here];
+        if !self.begun.is_empty() || tab.front.is_some_and(|job| self.host.listener(job).is_some()) {
+            return "> ".to_owned();
+        }
+        let mut parts = Vec::new();
+        if let Some(lab) = &self.host.lab {
+            parts.push(format!("{:.1}s", lab.seconds()));
+            parts.extend(Some(status::missing(lab).join(", ")).filter(|text| !text.is_empty()));
+        }
+        parts.extend(tab.named.then(|| tab.name.clone()));
+        let shown = |node: &String| self.host.lab.as_ref().map_or(node.clone(), |lab| lab.shown(node));
+        parts.extend(tab.place.on.as_ref().map(shown));
+        parts.push("$ ".to_owned());
+        parts.join(" ")
+    }
+
+    /// The exit status of the last command.
+    pub fn status(&self) -> u8 {
+        (self.host.status & 0xff) as u8
+    }
+
+    /// What the last word of a line may become.
+    pub fn completions(&self, line: &str) -> Vec<String> {
+        self.host.completions(line)
+    }
+
+    /// Takes a line, or several that were pasted at once.
+    pub fn line(&mut self, text: &str) -> Reply {
+        if !self.sheet.always {
+            self.sheet = Sheet { pasted: text.trim_end().contains('\n'), ..Sheet::default() };
+        }
+        self.sheet.pasted |= self.sheet.always;
+        for line in text.split('\n') {
+            if !self.host.left {
+                self.one(line);
+                self.sheet.after_blank = line.trim().is_empty();
+                self.sheet.below_output &= !self.sheet.after_blank;
+            }
+        }
+        self.reply()
+    }
+
+    /// ^C: what was begun is forgotten, or what runs in front ends.
+    pub fn interrupt(&mut self) -> Reply {
+        self.file = None;
+        if !std::mem::take(&mut self.begun).is_empty() {
+            return self.reply();
+        }
+        if let Some(job) = self.host.tabs[self.host.here].front {
+            self.keep("^C");
+            jobs::interrupt(&mut self.host, job);
+            self.host.status = 130;
+            self.sweep();
+        }
+        self.reply()
+    }
+
+    /// ^D: the end of what is typed into a command, of a container's shell, or of the session.
+    pub fn end_of_input(&mut self) -> Reply {
+        if !std::mem::take(&mut self.begun).is_empty() {
+            self.host.show(self.host.here, "bash: syntax error: unexpected end of file\n");
+            self.host.status = 2;
+            return self.reply();
+        }
+        let front = self.host.tabs[self.host.here].front;
+        match front {
+            Some(job) if self.host.listener(job).is_some() => {
+                self.type_into(job, "", true);
+                self.host.attend(job);
+                self.sweep();
+            }
+            Some(_) => {}
+            None if self.host.tabs[self.host.here].place.leave() => {}
+            None => self.host.left = true,
+        }
+        self.reply()
+    }
+
+    /// The end of a script: what was typed into commands arrives, and what still runs is left alone.
+    pub fn finish(&mut self) -> Reply {
+        let unfinished = !self.begun.is_empty();
+        if unfinished {
+            let _ = self.end_of_input();
+            self.host.show(self.host.here, "bash: syntax error: unexpected end of file\n");
+        }
+        for tab in 0..self.host.tabs.len() {
+            if let Some(job) = self.host.tabs[tab].front.filter(|job| self.host.listener(*job).is_some()) {
+                self.type_into(job, "", true);
+                self.host.pass(TYPING);
+            }
+        }
+        self.host.left = true;
+        self.reply()
+    }
+
+    /// A file that was edited.
+    pub fn edited(&mut self, path: &str, text: &str) {
+        self.keep(&format!("edit {path}"));
+        if let Err(why) = self.host.files.write(path, text, false) {
+            self.host.note(&format!("{path}: {why}"));
+        }
+    }
+
+    fn reply(&mut self) -> Reply {
+        let edits = self.host.edits.take();
+        if !self.host.screen.is_empty() {
+            self.host.shown.clone_from(&self.host.screen);
+            let shown = &mut self.host.shown;
+            let most = (0..=SHOWN.min(shown.len())).rev().find(|at| shown.is_char_boundary(*at));
+            shown.truncate(most.unwrap_or(0));
+        }
+        let text_of = |path: String| {
+            (path.clone(), self.host.files.text(&path).map_or(String::new(), |t| t.to_string()))
+        };
+        Reply {
+            edit: edits.map(text_of),
+            text: std::mem::take(&mut self.host.screen),
+            files: std::mem::take(&mut self.host.given),
+            left: self.host.left,
+        }
+    }
+
+    // --- one line
+
+    fn one(&mut self, line: &str) {
+        if self.begun.is_empty() && (self.is_no_command(line) || self.typed(line)) {
+            return;
+        }
+        let text = self.command(line);
+        let words: Vec<&str> = text.split_whitespace().collect();
+        if self.begun.is_empty() && (self.own(&words) || self.is_sample(line, &words)) {
+            return;
+        }
+        self.begun.push_str(&text);
+        match parse(&self.begun) {
+            Ok(list) => {
+                let text = std::mem::take(&mut self.begun);
+                if !list.0.is_empty() {
+                    self.run(list, &text);
+                }
+            }
+            Err(Unread::More) => self.begun.push('\n'),
+            Err(Unread::Wrong(why)) => {
+                self.begun.clear();
+                self.host.show(self.host.here, &format!("bash: {why}\n"));
+                self.host.status = 2;
+            }
+        }
+    }
+
+    /// A line without its prompt, in the words of this shell.
+    fn command(&mut self, line: &str) -> String {
+        let line = line.trim_end_matches('\r');
+        let text = if self.begun.is_empty() {
+            let (text, prompted) = paste::without_prompt(line);
+            self.sheet.prompt = prompted.then(|| line[..line.len() - text.len()].to_owned());
+            self.sheet.prompts |= prompted;
+            text
+        } else if self.sheet.prompt.is_some() {
+            paste::continued(line)
+        } else {
+            line
+        };
+        // The lines of a command of Windows end in other characters.
+        let prompt = self.sheet.prompt.as_deref().unwrap_or_default();
+        let first = self.begun.lines().next().unwrap_or(text);
+        match windows::is_one(first, prompt) {
+            true => paste::tidy(&windows::of_today(text)),
+            false => paste::tidy(text),
+        }
+    }
+
+    /// Whether a line of a sheet is what its author's command has printed: no command is called so, and the sheet has
+    /// prompts before its commands, or the same text was printed here as well.
+    fn is_sample(&mut self, line: &str, words: &[&str]) -> bool {
+        let Some(first) = words.first().filter(|_| self.sheet.pasted && self.sheet.prompt.is_none()) else {
+            return false;
+        };
+        let place = &self.host.tabs[self.host.here].place;
+        if commands::knows(&self.host, place, first) {
+            return false;
+        }
+        let text = line.trim();
+        let is_it = |shown: &str| {
+            shown.trim() == text || shown.split_once(" | ").is_some_and(|(_, shown)| shown.trim() == text)
+        };
+        let found = self.sheet.prompts || self.sheet.below_output || self.host.shown.lines().any(is_it);
+        if found {
+            self.skip();
+        }
+        found
+    }
+
+    fn skip(&mut self) {
+        if !std::mem::replace(&mut self.skipped, true) {
+            self.host.note("this is text of the sheet and no command; such lines are left out");
+        }
+    }
+
+    /// Whether a line that somebody pastes behind messages is none of them, but what the sheet says next.
+    fn is_behind_messages(&self, line: &str) -> bool {
+        let is_text = paste::is_prose(line, commands::is_utility) || paste::is_output(line);
+        let is_set_off = self.sheet.marked || self.sheet.after_blank;
+        self.sheet.pasted && is_set_off && is_text && !line.trim_start().starts_with('>')
+    }
+
+    /// What stands in a sheet between commands: the text of files, sample output, settings.
+    fn is_no_command(&mut self, line: &str) -> bool {
+        if let Some(file) = self.file {
+            let (inside, more) = file.takes(line);
+            self.file = Some(file).filter(|_| more);
+            if inside {
+                return true;
+            }
+        }
+        if self.listens() && !self.is_behind_messages(line) {
+            return false;
+        }
+        if let Some(file) = paste::heading(line).filter(|_| self.sheet.pasted) {
+            self.turn_to(file);
+            return true;
+        }
+        if let Some(file) = FileText::begins(line) {
+            self.file = Some(file);
+            self.host.note("this is the text of a file; the lab's cluster needs none: docker compose up -d");
+            return true;
+        }
+        if paste::is_setting(line) {
+            self.write_setting(line);
+            return true;
+        }
+        if paste::is_output(line) {
+            self.sheet.below_output = true;
+            return true;
+        }
+        let is_prose = paste::is_prose(line, commands::is_utility) && !paste::without_prompt(line).1;
+        if is_prose {
+            self.skip();
+        }
+        is_prose
+    }
+
+    /// The settings that follow belong to this file, if it is there.
+    fn turn_to(&mut self, file: &str) {
+        let cwd = &self.host.tabs[self.host.here].place.cwd;
+        let name = file.rsplit('/').next().unwrap_or(file);
+        let paths = [absolute(cwd, file), format!("{HOME}/config/{name}")];
+        if let Some(path) = paths.into_iter().find(|path| self.host.files.text(path).is_some()) {
+            self.host.draft = Some(path);
+        }
+    }
+
+    /// A setting goes to the file that was copied or edited last.
+    fn write_setting(&mut self, line: &str) {
+        let Some(path) = self.host.draft.clone() else {
+            return self.host.note(
+                "this is a setting: copy a file first (cp config/server.properties config/server-1.properties)",
+            );
+        };
+        self.keep(line);
+        let text = format!("{}\n", line.trim());
+        match self.host.files.write(&path, &text, true) {
+            Ok(()) => self.host.note(&format!("written to {path}")),
+            Err(why) => self.host.note(&format!("{path}: {why}")),
+        }
+    }
+
+    fn listens(&self) -> bool {
+        self.host.tabs[self.host.here].front.is_some_and(|job| self.host.listener(job).is_some())
+    }
+
+    /// Gives a line to the command that waits for it in front, if it is for that.
+    fn typed(&mut self, line: &str) -> bool {
+        let Some(job) = self.host.tabs[self.host.here].front else { return false };
+        let Some(listener) = self.host.listener(job) else { return false };
+        if paste::key(line).is_some() {
+            return false;
+        }
+        let is_tool = self.host.tasks.get(&listener).is_some_and(|task| matches!(task.body, Body::Tool(_)));
+        match if is_tool { paste::typed(line) } else { Typed::Input(line.to_owned()) } {
+            Typed::Input(text) => {
+                self.sheet.marked = line.trim_start().starts_with('>');
+                self.keep(line);
+                self.type_into(job, &format!("{text}\n"), false);
+                if is_tool {
+                    self.host.pass(TYPING);
+                }
+                self.sweep();
+                true
+            }
+            Typed::Nothing => true,
+            Typed::Command => false,
+        }
+    }
+
+    fn type_into(&mut self, job: TaskId, text: &str, ends: bool) {
+        let Some(id) = self.host.listener(job) else { return };
+        let Some(mut task) = self.host.tasks.remove(&id) else { return };
+        match &mut task.body {
+            Body::Tool(tool) => {
+                tool.input_ended = ends;
+                let into =
+                    tool.proc.and_then(|proc| Some(self.host.lab.as_ref()?.name(proc))).unwrap_or_default();
+                let deed = Deed::Type { into, text: text.to_owned(), ends };
+                if let Err(why) = self.host.deed(deed) {
+                    self.host.note(&why);
+                }
+            }
+            Body::Filter(filter) => task.state = filters::feed(&mut self.host, filter, &task.io, text, ends),
+            _ => {}
+        }
+        self.host.tasks.insert(id, task);
+        self.host.settle();
+    }
+
+    /// Commands that are about the session itself.
+    fn own(&mut self, words: &[&str]) -> bool {
+        match words {
+            [first, ..] if paste::key(first) == Some('C') => self.interrupt_quietly(),
+            [first, ..] if paste::key(first) == Some('D') => self.end_quietly(),
+            ["back"] => self.back(None),
+            ["back", time] if span(time).is_some() => self.back(span(time)),
+            ["back", "to", number] if number.parse::<u32>().is_ok() => {
+                self.back_to(number.parse().unwrap_or(0));
+            }
+            ["back", ..] => {
+                self.host.note("back takes the last command back, `back 10s` ten seconds, `back to 3` all from command 3 on");
+            }
+            ["history", ..] => self.host.show(self.host.here, &self.past.history()),
+            ["wait" | "sleep", time] if span(time).is_some() => self.wait(span(time).unwrap_or(0), words),
+            ["pace", rest @ ..] => self.set_pace(rest),
+            ["tab"] => {
+                let name = |(at, tab): (usize, &Tab)| {
+                    format!("{} {}\n", if at == self.host.here { "*" } else { " " }, tab.name)
+                };
+                let text: String = self.host.tabs.iter().enumerate().map(name).collect();
+                self.host.show(self.host.here, &text);
+            }
+            ["tab", name] => self.tab(name),
+            ["save", name] => self.save(name),
+            ["save"] => self.host.note("save expects the name of a file: save my-lab.json"),
+            ["fg", rest @ ..] => self.foreground(rest.first().copied()),
+            _ => return false,
+        }
+        true
+    }
+
+    /// The same as the keys, for whoever collects the reply.
+    fn interrupt_quietly(&mut self) {
+        let reply = self.interrupt();
+        self.host.screen.insert_str(0, &reply.text);
+    }
+
+    fn end_quietly(&mut self) {
+        let reply = self.end_of_input();
+        self.host.screen.insert_str(0, &reply.text);
+    }
+
+    /// Runs commands in the terminal that is in front, or in another one if something runs on in this one.
+    fn run(&mut self, list: List, text: &str) {
+        let before = self.host.clone();
+        self.sheet.marked = false;
+        self.sheet.below_output = false;
+        self.type_line(text);
+        if let Some(lab) = &mut self.host.lab {
+            lab.log.forget();
+        }
+        if self.host.tabs[self.host.here].front.is_some() {
+            self.another_terminal();
+        }
+        let here = self.host.here;
+        let mut script = Script::new(list, self.host.tabs[here].place.clone(), self.host.status);
+        script.typed = true;
+        let job = self.host.start_script(script, here, Source::Terminal);
+        self.host.tabs[here].front = Some(job);
+        self.host.attend(job);
+        self.sweep();
+        if self.is_broken(&before) {
+            return;
+        }
+        if let Some(job) = self.host.tabs[here].front {
+            self.name_terminal(here, job);
+        }
+        let runs_on = self.host.tabs[here].front.is_some() && !self.listens();
+        if runs_on {
+            self.explain("it runs on; ^C ends it, and whatever you type next opens another terminal");
+        }
+        self.remember(before);
+    }
+
+    /// Whether the simulator has failed. Then everything is as it was before.
+    fn is_broken(&mut self, before: &Host) -> bool {
+        let broken = self.host.lab.as_ref().is_some_and(|lab| lab.is_gone());
+        if broken {
+            let text = std::mem::take(&mut self.host.screen);
+            self.host = before.clone();
+            self.host.screen.clear();
+            let note = "this is a bug of Highwater; everything is as it was before";
+            self.host.show(self.host.here, &format!("{text}  = note: {note}\n"));
+        }
+        broken
+    }
+
+    fn type_line(&mut self, line: &str) {
+        self.past.type_line(line, self.host.lab.as_ref().map_or(0.0, |lab| lab.seconds()));
+    }
+
+    /// Keeps the host as it is now, under the line that changes it.
+    fn keep(&mut self, line: &str) {
+        self.type_line(line);
+        self.past.keep(self.host.clone(), Then::Command);
+    }
+
+    /// Keeps the host as it was, if a command has changed anything.
+    fn remember(&mut self, before: Host) {
+        let steps = |host: &Host| host.lab.as_ref().map(|lab| lab.steps());
+        let places =
+            |host: &Host| host.tabs.iter().map(|tab| (tab.place.clone(), tab.front)).collect::<Vec<_>>();
+        let same = steps(&before) == steps(&self.host)
+            && before.now() == self.host.now()
+            && before.files == self.host.files
+            && places(&before) == places(&self.host);
+        if same {
+            return;
+        }
+        let waited = match (&before.lab, &self.host.lab) {
+            (Some(old), Some(new)) => new.only_waited_since(old.steps()),
+            _ => false,
+        };
+        self.past.keep(before, if waited { Then::Wait } else { Then::Command });
+    }
+
+    // --- terminals
+
+    /// A terminal is called after what runs in it, unless the user has named it.
+    fn name_terminal(&mut self, at: usize, job: TaskId) {
+        let tasks = self.host.tasks.values().filter(|task| task.job == job);
+        let mut what = tasks.filter_map(|task| match &task.body {
+            Body::Tool(tool) => tool.words[0].rsplit('-').next().map(str::to_owned),
+            Body::Server(node) => Some(node.clone()),
+            _ => None,
+        });
+        let what = what.next_back().unwrap_or_else(|| "loop".to_owned());
+        let others = (2..).map(|count: u32| format!("{what}-{count}"));
+        let tabs = &self.host.tabs;
+        let free =
+            |name: &String| tabs.iter().enumerate().all(|(other, tab)| other == at || tab.name != *name);
+        let name = std::iter::once(what.clone()).chain(others).find(free);
+        if let Some(name) = name.filter(|_| !tabs[at].named) {
+            self.host.tabs[at].name = name;
+        }
+    }
+
+    /// What runs in front goes on where it is, and the user sits down at another terminal like it.
+    fn another_terminal(&mut self) {
+        let here = self.host.here;
+        let name = self.host.tabs[here].name.clone();
+        let place = self.host.tabs[here].place.clone();
+        // An idle terminal is taken before another one is opened.
+        let idle = self.host.tabs.iter().position(|tab| tab.front.is_none() && !tab.named);
+        self.host.here = idle.unwrap_or(self.host.tabs.len());
+        if idle.is_none() {
+            let name = self.host.tabs.len() + 1;
+            self.host.tabs.push(Tab { name: name.to_string(), ..Tab::default() });
+        }
+        self.host.tabs[self.host.here].place = place;
+        self.explain(&format!("another terminal; `tab {name}` goes back to the one before"));
+    }
+
+    /// Says something about terminals. After a few times everybody knows, and `tab` lists them.
+    fn explain(&mut self, text: &str) {
+        self.explained += 1;
+        if self.explained <= 3 {
+            self.host.note(text);
+        }
+    }
+
+    fn tab(&mut self, name: &str) {
+        let known = self.host.tabs.iter().position(|tab| tab.name == name);
+        self.host.here = known.unwrap_or(self.host.tabs.len());
+        if known.is_none() {
+            let place = self.host.tabs[0].place.clone();
+            let place = Place { on: None, outside: Vec::new(), ..place };
+            self.host.tabs.push(Tab { name: name.to_owned(), named: true, place, ..Tab::default() });
+        }
+    }
+
+    fn foreground(&mut self, which: Option<&str>) {
+        let number = which.and_then(|text| text.trim_start_matches('%').parse::<u32>().ok());
+        let found = self.host.jobs.iter().rposition(|job| which.is_none() || Some(job.number) == number);
+        let Some(at) = found else {
+            self.host
+                .show(self.host.here, &format!("bash: fg: {}: no such job\n", which.unwrap_or("current")));
+            self.host.status = 1;
+            return;
+        };
+        self.keep("fg");
+        let job = self.host.jobs.remove(at);
+        let here = self.host.here;
+        self.host.show(here, &format!("{}\n", job.text));
+        self.host.tabs[here].front = Some(job.task);
+        self.host.attend(job.task);
+        self.sweep();
+    }
+
+    /// Clears away what has ended.
+    fn sweep(&mut self) {
+        self.host.collect();
+        self.host.settle();
+        let host = &mut self.host;
+        for tab in &mut host.tabs {
+            let Some(job) = tab.front else { continue };
+            let Some(State::Ended(status)) = host.tasks.get(&job).map(|task| task.state.clone()) else {
+                tab.front = tab.front.filter(|job| host.tasks.contains_key(job));
+                continue;
+            };
+            host.status = status;
+            tab.front = None;
+            if let Some(Body::Script(script)) = host.tasks.remove(&job).map(|task| task.body) {
+                tab.place = script.place;
+            }
+            host.tasks.retain(|_, task| task.job != job);
+        }
+        let ended = host.jobs.iter().filter(|job| host.has_ended(job.task));
+        let ended: Vec<(u32, TaskId, String)> =
+            ended.map(|job| (job.number, job.task, job.text.clone())).collect();
+        for (number, task, text) in ended {
+            host.show(host.here, &format!("[{number}]+  Done  {text}\n"));
+            host.jobs.retain(|job| job.task != task);
+            host.tasks.retain(|_, other| other.job != task);
+        }
+        if host.tasks.is_empty() {
+            host.pipes.clear();
+        }
+    }
+
+    // --- the way out
+
+    fn save(&mut self, name: &str) {
+        let Some(lab) = &self.host.lab else {
+            return self.host.note("there is nothing to save yet: docker compose up -d starts a cluster");
+        };
+        match lab.saved(TITLE) {
+            Ok((text, digest)) => {
+                let run = format!("highwater run {name} --seed {}", self.host.setup.seed);
+                let count = lab.steps();
+                self.host.given.push((name.to_owned(), text));
+                self.host.note(&format!("{count} steps; {run} replays them, with the digest {digest}"));
+            }
+            Err(why) => {
+                self.host.note(&why);
+                self.host.status = 1;
+            }
+        }
+    }
+}

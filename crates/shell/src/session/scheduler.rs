@@ -1,0 +1,318 @@
+//! Runs the tasks of a [`Host`] in virtual time, and connects the interpreter to the commands.
+
+use wire::sorted::SortedMap;
+
+use crate::cluster::lab::{Lab, Watch};
+use crate::commands::{self, Outcome, docker, filters, jobs, tool};
+use crate::files::Files;
+use crate::host::task::{Body, Task};
+use crate::host::{Host, Job};
+use crate::lang::script::{self, Context, Interpreter};
+use crate::lang::state::{Io, Pipe, Script, Sink, Source, State, TaskId};
+
+/// After so much text, somebody who watches has seen enough.
+const ENOUGH: usize = 16 << 10;
+
+/// A command that ends by itself may take so long.
+const PATIENCE: u64 = 600_000_000_000;
+
+/// One that runs on is watched for so long at most…
+const WATCHED: u64 = 10_000_000_000;
+
+/// …and no longer once it has been silent for this time.
+const SILENT: u64 = 500_000_000;
+
+/// What is typed into a command needs about this long: a line, and the thought behind it.
+pub const TYPING: u64 = 1_200_000_000;
+
+/// Whether a tool says this before it has anything to say: while it looks for a broker, or of its options.
+fn is_warning(line: &str) -> bool {
+    line.contains("] WARN [") || line.starts_with("  = note") || line.contains(" is deprecated and will be ")
+}
+
+impl Host {
+    /// Lets every task go on until it waits for something.
+    pub(super) fn settle(&mut self) {
+        loop {
+            let ids: Vec<TaskId> = self.tasks.keys().copied().collect();
+            let mut moved = false;
+            for id in ids {
+                if self.can_go_on(id) {
+                    self.go_on(id);
+                    moved = true;
+                }
+            }
+            if !moved {
+                return;
+            }
+        }
+    }
+
+    fn can_go_on(&self, id: TaskId) -> bool {
+        let Some(task) = self.tasks.get(&id) else { return false };
+        match &task.state {
+            State::Ready => true,
+            State::Asleep(until) => self.now() >= *until,
+            State::Waits(others) => others.iter().all(|other| self.has_ended(*other)),
+            State::Runs => self.has_news(task),
+            State::Ended(_) => false,
+        }
+    }
+
+    /// Whether there is something for a task that runs by itself.
+    fn has_news(&self, task: &Task) -> bool {
+        let input = match task.io.input {
+            Source::Pipe(pipe) => self.pipes.get(&pipe),
+            _ => None,
+        };
+        let lab = self.lab.as_ref();
+        match &task.body {
+            Body::Tool(tool) => {
+                let input = input.is_some_and(|pipe| !pipe.text.is_empty() || pipe.closed);
+                let ended = tool.proc.is_none_or(|proc| lab.is_none_or(|lab| lab.has_ended(proc)));
+                ended || (!tool.input_ended && input)
+            }
+            // A script runs while it waits for a line.
+            Body::Filter(_) | Body::Script(_) => {
+                input.is_some_and(|pipe| !pipe.text.is_empty() || pipe.closed)
+            }
+            Body::Server(node) => self.node_has_ended(node),
+            Body::Leaving(..) | Body::Limit(..) => false,
+        }
+    }
+
+    fn node_has_ended(&self, node: &str) -> bool {
+        self.lab.as_ref().is_none_or(|lab| lab.proc(node).is_none_or(|proc| lab.has_ended(proc)))
+    }
+
+    fn go_on(&mut self, id: TaskId) {
+        let Some(mut task) = self.tasks.remove(&id) else { return };
+        let state = match &mut task.body {
+            Body::Script(script) => Interpreter { context: self }.run_script(task.job, script, &task.io),
+            Body::Filter(filter) => filters::run_filter(self, filter, &task.io),
+            Body::Tool(tool) => {
+                // Whoever puts a command behind wants to go on typing.
+                let behind = self.jobs.iter().any(|job| job.task == task.job);
+                tool::run_tool(self, tool, &task.io, behind)
+            }
+            Body::Server(node) if self.node_has_ended(node) => State::Ended(143),
+            Body::Server(_) => State::Runs,
+            Body::Leaving(nodes, until, again) => docker::run_leaving(self, nodes, *until, *again),
+            Body::Limit(other, until) => self.run_limit(*other, *until),
+        };
+        if matches!(state, State::Ended(_)) && task.owns_pipes {
+            self.close_pipes(&task.io);
+        }
+        task.state = state;
+        self.tasks.insert(id, task);
+    }
+
+    fn close_pipes(&mut self, io: &Io) {
+        for sink in [&io.out, &io.err] {
+            if let Sink::Pipe(pipe) = sink
+                && let Some(pipe) = self.pipes.get_mut(pipe)
+            {
+                pipe.closed = true;
+            }
+        }
+        if let Source::Pipe(pipe) = io.input
+            && let Some(pipe) = self.pipes.get_mut(&pipe)
+        {
+            pipe.unread = true;
+        }
+    }
+
+    /// `timeout`: ends a command that takes too long.
+    fn run_limit(&mut self, other: TaskId, until: u64) -> State {
+        let now = self.now();
+        if let Some(State::Ended(status)) = self.tasks.get(&other).map(|task| task.state.clone()) {
+            self.tasks.retain(|_, task| task.job != other);
+            return State::Ended(status);
+        }
+        if now >= until {
+            jobs::interrupt(self, other);
+            return State::Ended(124);
+        }
+        State::Asleep((now + 50_000_000).min(until))
+    }
+
+    // --- time
+
+    /// Lets time pass until a job has ended. One that runs on is left once it has said what it has to say.
+    pub(super) fn attend(&mut self, job: TaskId) {
+        let (mut began, mut spoke, mut heard) = (None, None, self.screen.len());
+        let enough = heard + ENOUGH;
+        loop {
+            self.settle();
+            self.collect();
+            if self.has_ended(job) || self.left {
+                return;
+            }
+            if let Err(why) = self.lab() {
+                return self.give_up(job, &why);
+            }
+            let now = self.now();
+            let began = *began.get_or_insert(now);
+            if self.screen.len() != heard {
+                let only_warns = self.screen[heard..].lines().all(is_warning);
+                spoke = if only_warns { spoke } else { Some(now) };
+                heard = self.screen.len();
+            }
+            if self.listener(job).is_some() && now >= began + TYPING / 4 {
+                return;
+            }
+            let runs_on = self.runs_on(job);
+            let is_silent = spoke.is_some_and(|at| now >= at + SILENT);
+            let is_told = is_silent || heard > enough;
+            if runs_on && (is_told || now >= began + WATCHED) || now >= began + PATIENCE {
+                return;
+            }
+            let most = if runs_on { SILENT / 5 } else { 1_000_000_000 };
+            if let Err(why) = self.live(most) {
+                return self.give_up(job, &why);
+            }
+        }
+    }
+
+    /// Lets so much time pass, with everything that runs.
+    pub(super) fn pass(&mut self, span: u64) {
+        self.settle();
+        if let Err(why) = self.lab() {
+            return self.note(&why);
+        }
+        let until = self.now() + span;
+        while self.now() < until {
+            if let Err(why) = self.live(until - self.now()) {
+                return self.note(&why);
+            }
+            self.settle();
+        }
+        self.collect();
+    }
+
+    /// Time passes until something on this host has to go on.
+    fn live(&mut self, most: u64) -> Result<(), String> {
+        let now = self.now();
+        let mut until = now + most;
+        let mut watch = Watch::default();
+        for task in self.tasks.values() {
+            match (&task.state, &task.body) {
+                (State::Asleep(at), _) => until = until.min(*at),
+                (State::Runs, Body::Tool(tool)) => {
+                    watch.ends.extend(tool.proc);
+                    if matches!(task.io.out, Sink::Pipe(_)) {
+                        watch.prints.extend(tool.proc);
+                    }
+                }
+                _ => {}
+            }
+        }
+        let lab = self.lab()?;
+        lab.pass(until.saturating_sub(now).max(1_000_000), watch)?;
+        self.collect();
+        Ok(())
+    }
+
+    fn give_up(&mut self, job: TaskId, why: &str) {
+        self.show(self.here, &format!("error: {why}\n"));
+        self.tasks.retain(|_, task| task.job != job);
+        self.status = 1;
+    }
+
+    /// Fetches what Kafka's tools have printed.
+    pub(super) fn collect(&mut self) {
+        let tools = self.tasks.iter().filter_map(|(id, task)| match &task.body {
+            Body::Tool(tool) if task.state == State::Runs => Some((*id, tool.proc?, task.io.clone())),
+            _ => None,
+        });
+        for (id, proc, io) in tools.collect::<Vec<_>>() {
+            let Some(lab) = &mut self.lab else { return };
+            let (out, err) = lab.printed(proc);
+            self.write(&io.err, &err);
+            if !self.write(&io.out, &out) {
+                // As SIGPIPE does.
+                tool::end_process(self, proc);
+                if let Some(task) = self.tasks.get_mut(&id) {
+                    task.state = State::Ended(141);
+                }
+            }
+        }
+    }
+
+    /// Whether something in a job goes on until somebody ends it.
+    pub(super) fn runs_on(&self, job: TaskId) -> bool {
+        self.tasks.values().filter(|task| task.job == job).any(|task| match &task.body {
+            Body::Server(_) => true,
+            Body::Tool(tool) => !matches!(task.state, State::Ended(_)) && tool::runs_on(tool, &task.io),
+            Body::Filter(filter) => task.io.input == Source::Terminal || filter.runs_on(),
+            Body::Script(script) => script::runs_on(script),
+            Body::Leaving(..) | Body::Limit(..) => false,
+        })
+    }
+
+    /// The task of a job that reads what is typed.
+    pub(super) fn listener(&self, job: TaskId) -> Option<TaskId> {
+        let listens = |task: &Task| {
+            let reads = match &task.body {
+                Body::Tool(tool) => !tool.input_ended && tool::reads_input(&tool.words),
+                Body::Filter(_) => true,
+                _ => false,
+            };
+            task.job == job && task.io.input == Source::Terminal && task.state == State::Runs && reads
+        };
+        self.tasks.iter().find(|(_, task)| listens(task)).map(|(id, _)| *id)
+    }
+}
+
+impl Context for Host {
+    type Body = Body;
+
+    fn run(&mut self, script: &mut Script, io: &Io, words: Vec<String>) -> Outcome {
+        commands::dispatch(self, script, io, words)
+    }
+
+    fn spawn(&mut self, job: TaskId, body: Body, io: Io, owns_pipes: bool) -> TaskId {
+        Host::spawn(self, Some(job), body, io, owns_pipes)
+    }
+
+    fn spawn_job(&mut self, script: Script, io: Io, text: String) -> (u32, TaskId) {
+        let task = Host::spawn(self, None, script.into(), io, false);
+        let number = self.jobs.iter().map(|job| job.number).max().unwrap_or(0) + 1;
+        self.jobs.push(Job { number, task, text });
+        (number, task)
+    }
+
+    fn reap(&mut self, task: TaskId) -> Option<(State, Option<Script>)> {
+        let Task { state, body, .. } = self.tasks.remove(&task)?;
+        Some(match body {
+            Body::Script(script) => (state, Some(*script)),
+            _ => (state, None),
+        })
+    }
+
+    fn add_pipe(&mut self, pipe: Pipe) -> u32 {
+        let id = self.number();
+        self.pipes.insert(id, pipe);
+        id
+    }
+
+    fn pipes(&mut self) -> &mut SortedMap<u32, Pipe> {
+        &mut self.pipes
+    }
+
+    fn files(&mut self) -> &mut Files {
+        &mut self.files
+    }
+
+    fn write(&mut self, sink: &Sink, text: &str) {
+        Host::write(self, sink, text);
+    }
+
+    fn now(&self) -> Option<u64> {
+        self.lab.as_ref().map(Lab::now)
+    }
+
+    fn has_exited(&self) -> bool {
+        self.left
+    }
+}

@@ -1,0 +1,7 @@
+//! Tolerance for text that is pasted from tutorials: prompts and sample output, Windows syntax, outdated or missing tools.
+//!
+//! These are pure functions of text.
+
+pub mod paste;
+pub mod unsupported;
+pub mod windows;

@@ -1,0 +1,367 @@
+//! What stands around the commands of a lab sheet: prompts, sample output, marks of word processors, texts of files.
+
+use crate::words::{kafka_tool, plain_name, span};
+
+/// A line without the prompt that stands before it, and whether there was one.
+pub fn without_prompt(line: &str) -> (&str, bool) {
+    let text = line.trim_start();
+    for prompt in ["$ ", "% ", "> ", "❯ ", "λ "] {
+        if let Some(rest) = text.strip_prefix(prompt) {
+            return (rest, true);
+        }
+    }
+    // `$docker ps`: the space was forgotten.
+    if let Some(rest) = text.strip_prefix('$') {
+        let first = rest.split_whitespace().next().unwrap_or_default();
+        if kafka_tool(first).is_some() || ["docker", "docker-compose"].contains(&first) {
+            return (rest, true);
+        }
+    }
+    // `➜  kafka git:(main) ✗ docker ps`
+    if let Some(rest) = text.strip_prefix('➜') {
+        let (_, rest) = rest.trim_start().split_once(' ').unwrap_or_default();
+        let rest = rest.trim_start();
+        let rest =
+            if rest.starts_with("git:(") { rest.split_once(") ").map_or("", |(_, rest)| rest) } else { rest };
+        return (rest.trim_start().trim_start_matches('✗').trim_start(), true);
+    }
+    // `student@lab:~/kafka$ ls`, `[appuser@broker-1 ~]$ ls`, `bash-5.1$ ls`, `C:\kafka> dir`
+    let Some(at) = text.find(['$', '#', '>']).filter(|at| text[*at..].chars().nth(1) == Some(' ')) else {
+        return (line, false);
+    };
+    let before = &text[..at];
+    let has_user =
+        before.contains('@') && !before.trim_start_matches('[').trim_end_matches(']').contains("  ");
+    let is_shell = ["bash-", "sh-", "PS "].iter().any(|shell| before.starts_with(shell))
+        || before.get(1..3) == Some(":\\");
+    let words = before.split_whitespace().count();
+    // `~/kafka $ ls`, `ubuntu:~$ ls`
+    let is_folder = before.starts_with("~/") || before.ends_with('~') || before.contains(":~/");
+    let bracketed = before.starts_with('[') && before.ends_with(']');
+    if is_shell || ((has_user || is_folder) && words == 1) || (has_user && bracketed) {
+        (text[at + 1..].trim_start(), true)
+    } else {
+        (line, false)
+    }
+}
+
+/// A further line of a command that has a prompt: it may have one of its own.
+pub fn continued(line: &str) -> &str {
+    let rest = line.strip_prefix(">>").or_else(|| line.strip_prefix('>')).unwrap_or(line);
+    if rest.is_empty() || rest.starts_with(' ') { rest } else { line }
+}
+
+/// The settings file that a heading such as `config/server-1.properties:` names.
+pub fn heading(line: &str) -> Option<&str> {
+    let text = line.trim().trim_matches(['#', '*', ' ']);
+    let is_heading = text.ends_with(':') || !text.contains(char::is_whitespace);
+    let clean = |word: &'_ str| word.len() > ".properties".len() && word.ends_with(".properties");
+    let words = text.split_whitespace().map(|word| word.trim_matches(['`', '*', ':', ',', '"', '(', ')']));
+    let mut files = words.filter(|word| clean(word));
+    let first = files.next().filter(|_| is_heading && !text.contains("--") && !text.contains('='))?;
+    files.next().is_none().then_some(first)
+}
+
+/// A command as it was before a word processor or a web page changed its characters.
+pub fn tidy(line: &str) -> String {
+    let line = line.trim_end_matches('\r');
+    // `^` at the end of a line is what `\` is in other shells.
+    let line = line.strip_suffix(" ^").map_or(line.to_owned(), |rest| format!("{rest} \\"));
+    let line = line.replace(['\u{a0}', '\u{202f}'], " ").replace(['“', '”', '„'], "\"");
+    let words = line.split(' ').map(|word| {
+        let mut letters = word.chars();
+        match letters.next() {
+            Some('–' | '—') if letters.next().is_some_and(char::is_alphabetic) => {
+                format!("--{}", word.trim_start_matches(['–', '—']))
+            }
+            Some('‘' | '’') if word.ends_with(['‘', '’']) => word.replace(['‘', '’'], "'"),
+            _ => word.to_owned(),
+        }
+    });
+    let line = words.collect::<Vec<_>>().join(" ");
+    // Spaces behind the last backslash cannot be seen, and would end the command.
+    let end = line.trim_end();
+    if end.ends_with('\\') && !end.ends_with("\\\\") { end.to_owned() } else { line }
+}
+
+/// Whether a line is what a command has printed, pasted with it.
+pub fn is_output(line: &str) -> bool {
+    let text = line.trim();
+    let starts = [
+        "Topic: ",
+        "Topic:",
+        "CONTAINER ID ",
+        "GROUP  ",
+        "NAME  ",
+        "Created topic ",
+        "Consumer group '",
+        "[+] ",
+        "openjdk ",
+        "{\"",
+    ];
+    let id = text.split_whitespace().next().unwrap_or_default();
+    starts.iter().any(|start| text.starts_with(start))
+        || (text.starts_with("[20") && text.contains("] "))
+        // `[1] 4711`, and `7564 ttys002 …`: no command is called by a number.
+        || (text.starts_with('[') && text[1..].starts_with(|c: char| c.is_ascii_digit()) && text.contains(']'))
+        || (id.bytes().all(|b| b.is_ascii_digit()) && id.len() < text.len())
+        || (id.len() == 12
+            && id.len() < text.len()
+            && id.bytes().all(|b| b.is_ascii_digit() || (b'a'..=b'f').contains(&b)))
+        || (!text.is_empty() && text.chars().all(|c| "(.…)".contains(c)))
+}
+
+/// Whether a line is what a sheet says between its commands: a heading, an item of a list, a sentence, an address.
+/// `is_utility` recognises the names of commands such as `cat`.
+pub fn is_prose(line: &str, is_utility: fn(&str) -> bool) -> bool {
+    let text = line.trim();
+    let words: Vec<&str> = text.split_whitespace().collect();
+    let [first, rest @ ..] = words.as_slice() else { return false };
+    let is_number =
+        first.strip_suffix(['.', ')', '-']).is_some_and(|n| !n.is_empty() && n.parse::<u32>().is_ok());
+    let is_rule = first.len() > 2 && first.chars().all(|c| "=-~_*+|".contains(c));
+    let is_tag = first.starts_with('<') && text.ends_with('>');
+    let is_mark = ["*", "-", "•", "|"].contains(first) || first.starts_with("```") || first.starts_with("**");
+    let is_mark = is_mark || is_rule || is_tag;
+    let is_address = ["http://", "https://"].iter().any(|start| first.starts_with(start));
+    let letters = |word: &str| word.chars().all(|c| c.is_alphabetic() || ",.:;!?'’()/".contains(c));
+    // A word processor begins a command with a capital letter, too.
+    let name = first.to_lowercase();
+    let is_command = name == "docker"
+        || (rest.iter().any(|word| word.starts_with("--") || *word == "|") && is_utility(&name));
+    let is_sentence =
+        first.starts_with(char::is_uppercase) && !is_command && !rest.is_empty() && letters(first);
+    let is_drawn = first.chars().next().is_some_and(|c| ('\u{2190}'..'\u{2bff}').contains(&c));
+    is_number || is_mark || is_address || is_sentence || is_drawn
+}
+
+/// Whether a line is a setting, as a properties file has it.
+pub fn is_setting(line: &str) -> bool {
+    let Some((key, _)) = line.trim().split_once('=') else { return false };
+    let letters = key.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '.');
+    letters && (key.contains('.') || key == "listeners") && !key.starts_with('.')
+}
+
+/// The text of a file that somebody pastes as if it were commands.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FileText {
+    /// Pkl, from which compose files are generated.
+    Pkl,
+    /// A compose file.
+    Compose,
+}
+
+impl FileText {
+    /// Whether a file begins with this line.
+    pub fn begins(line: &str) -> Option<FileText> {
+        match line.trim_end() {
+            line if line.starts_with("amends \"") => Some(FileText::Pkl),
+            line if line == "services:" || line.starts_with("version: ") => Some(FileText::Compose),
+            _ => None,
+        }
+    }
+
+    /// Whether this line belongs to it, and whether more may.
+    pub fn takes(self, line: &str) -> (bool, bool) {
+        let line = line.trim_end();
+        match self {
+            FileText::Pkl => (true, line != "}"),
+            FileText::Compose => {
+                let inside = line.is_empty()
+                    || line.starts_with([' ', '#', '-'])
+                    || line.ends_with(':')
+                    || line.contains(": ");
+                (inside, inside)
+            }
+        }
+    }
+}
+
+/// What a line is to a command that reads what is typed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Typed {
+    /// Input for it.
+    Input(String),
+    /// A command for another terminal.
+    Command,
+    /// Neither.
+    Nothing,
+}
+
+/// A line while a console producer waits for messages. A sheet goes on with its next command without a word.
+pub fn typed(line: &str) -> Typed {
+    let line = line.trim_end_matches('\r');
+    if let Some(message) = line.trim_start().strip_prefix('>') {
+        return Typed::Input(message.strip_prefix(' ').unwrap_or(message).to_owned());
+    }
+    if line.trim().is_empty() || line.starts_with('#') {
+        return Typed::Nothing;
+    }
+    if is_command(line) { Typed::Command } else { Typed::Input(line.to_owned()) }
+}
+
+fn is_command(line: &str) -> bool {
+    let (text, prompted) = without_prompt(line);
+    let words: Vec<&str> = text.split_whitespace().collect();
+    let [first, rest @ ..] = words.as_slice() else { return false };
+    let name = plain_name(first);
+    let second = rest.first().copied().unwrap_or_default();
+    prompted
+        || is_own(&words)
+        || matches!(name, "docker-compose")
+        || (name == "docker" && second.chars().all(|c| c.is_ascii_lowercase()) && !rest.is_empty())
+        || kafka_tool(first).is_some()
+        || (["kafka-", "zookeeper-"].iter().any(|start| name.starts_with(start))
+            && (first.contains('/') || first.ends_with(".sh")))
+        || (*first == "while" && text.contains("do"))
+        || (*first == "for" && second != "sale" && rest.get(1) == Some(&"in") && text.contains(';'))
+        || (matches!(*first, "cd" | "mkdir" | "cp" | "gedit" | "nano" | "sudo")
+            && (1..=3).contains(&rest.len()))
+}
+
+/// Whether a line stands for the keys ^C or ^D, perhaps with a remark behind them.
+pub fn key(line: &str) -> Option<char> {
+    match line.split_whitespace().next()? {
+        "^C" | "^c" | "Ctrl-C" | "CTRL-C" | "Ctrl+C" | "CTRL+C" => Some('C'),
+        "^D" | "^d" | "Ctrl-D" | "CTRL-D" | "Ctrl+D" | "CTRL+D" => Some('D'),
+        _ => None,
+    }
+}
+
+/// Words that only this shell knows.
+pub fn is_own(words: &[&str]) -> bool {
+    match words {
+        ["status" | "why" | "back" | "tab" | "fg" | "jobs"] => true,
+        ["tab" | "save" | "fg", _] => true,
+        ["wait" | "back" | "sleep", time] => span(time).is_some(),
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn prompts_are_no_part_of_a_command() {
+        for (line, command) in [
+            ("$ ls", "ls"),
+            ("> pwd", "pwd"),
+            ("comp08011@lab000001:~/dev/kafka$ ./bin/kafka-topics.sh --list", "./bin/kafka-topics.sh --list"),
+            ("[appuser@broker-1 ~]$ ls -l", "ls -l"),
+            ("bash-5.1$ ls", "ls"),
+            ("root@b1:/# ls", "ls"),
+            ("PS C:\\kafka> dir", "dir"),
+            ("~/kafka $ ls", "ls"),
+            ("ubuntu:~$ ls", "ls"),
+            ("❯ ls", "ls"),
+            ("➜  kafka git:(main) ✗ ls -l", "ls -l"),
+            ("➜  ~ ls", "ls"),
+            ("$docker ps", "docker ps"),
+            ("$bin/kafka-topics.sh --list", "bin/kafka-topics.sh --list"),
+        ] {
+            assert_eq!(without_prompt(line), (command, true), "{line}");
+        }
+        for line in [
+            "echo a > b",
+            "echo $HOME $ x",
+            "ls # all",
+            "mail me@home now > x y",
+            "# a comment",
+            "$HOME/x.sh",
+        ] {
+            assert_eq!(without_prompt(line), (line, false));
+        }
+    }
+
+    #[test]
+    fn what_word_processors_did_is_undone() {
+        assert_eq!(tidy("kafka-topics\u{a0}–list —topic “a b”"), "kafka-topics --list --topic \"a b\"");
+        assert_eq!(tidy("docker compose \\  \r"), "docker compose \\");
+        assert_eq!(tidy("echo it’s – fine"), "echo it’s – fine");
+        assert_eq!(tidy("kafka-topics.bat --create ^"), "kafka-topics.bat --create \\");
+    }
+
+    #[test]
+    fn sentences_are_no_commands() {
+        for line in [
+            "START KAFKA BROKER",
+            "Then create a topic:",
+            "The --group option names a group",
+            "1. Open a terminal",
+            "2) ls",
+            "* the leader",
+            "```bash",
+            "http://localhost:8082/topics",
+            "└────┬───┘",
+            "=========",
+            "+-----+---+",
+            "<details>",
+            "**Question:** why?",
+        ] {
+            assert!(is_prose(line, crate::commands::is_utility), "{line}");
+        }
+        for line in [
+            "ls",
+            "docker ps",
+            "FOO=1 ls",
+            "./run.sh a",
+            "kafka-topics --list",
+            "[ -f x ]",
+            "",
+            "Ls",
+            "Echo --x",
+        ] {
+            assert!(!is_prose(line, crate::commands::is_utility), "{line}");
+        }
+    }
+
+    #[test]
+    fn headings_name_settings_files() {
+        for line in [
+            "config/server-1.properties:",
+            "**server-1.properties**",
+            "# Now in `server-1.properties` write:",
+        ] {
+            assert!(heading(line).is_some_and(|file| file.ends_with("server-1.properties")), "{line}");
+        }
+        for line in
+            ["cat a.properties", "diff a.properties b.properties:", "x --override a.properties:", "ls"]
+        {
+            assert_eq!(heading(line), None, "{line}");
+        }
+    }
+
+    #[test]
+    fn output_and_settings_are_known() {
+        for line in [
+            "Topic: atu\tTopicId: x",
+            "\tTopic: atu\tPartition: 0",
+            "b015e1d06372   confluentinc/cp-kafka:7.1.3",
+            "[2021-11-14 21:57:10,822] INFO started",
+            "(...)",
+            "[+] Running 4/4",
+            "[1] 4711",
+            "7564 ttys002  0:15.91 java",
+            "{\"brokers\": []}",
+        ] {
+            assert!(is_output(line), "{line}");
+        }
+        assert!(!is_output("ls") && !is_output("") && !is_output("[ -f x ]") && !is_output("deadbeefcafe"));
+        assert!(is_setting("broker.id=2") && is_setting("listeners=PLAINTEXT://localhost:9094"));
+        assert!(!is_setting("topic=a") && !is_setting("echo a.b=c"));
+    }
+
+    #[test]
+    fn a_producer_gets_messages_and_not_commands() {
+        let input = |text: &str| Typed::Input(text.to_owned());
+        assert_eq!(typed("> key1:Melding 1"), input("key1:Melding 1"));
+        assert_eq!(typed(">docker ps"), input("docker ps"));
+        assert_eq!(typed("hello world"), input("hello world"));
+        assert_eq!(typed("wait for me"), input("wait for me"));
+        assert_eq!(typed("docker is nice"), Typed::Command);
+        assert_eq!(typed("wait 10s"), Typed::Command);
+        assert_eq!(typed("./bin/kafka-console-consumer.sh --topic a"), Typed::Command);
+        assert_eq!(typed(""), Typed::Nothing);
+    }
+}
