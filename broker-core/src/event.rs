@@ -10,6 +10,9 @@ use alloc::vec::Vec;
 use smallvec::SmallVec;
 pub use wire::{TopicPartition, Uuid};
 
+/// The `why` of an [`Event::GroupMemberLeft`] whose member missed its heartbeats.
+pub const SESSION_EXPIRED: &str = "session expired";
+
 /// A batch that lies in a log, as much of it as tells whether two logs hold the same.
 ///
 /// The CRC covers all bytes of a batch but its base offset and leader epoch, which stand here beside it.

@@ -118,11 +118,10 @@ pub fn of_refusal(file: &str, why: &str) -> Suite {
 }
 
 fn step(report: &RunReport, at: usize, step: &StepReport) -> Option<Case> {
-    let checks = matches!(step.verb.as_str(), "expect" | "command");
-    if !checks && step.held != Some(false) {
+    if !step.verb.is_check() && step.held != Some(false) {
         return None;
     }
-    let text = if step.text.is_empty() { &step.verb } else { &step.text };
+    let text = if step.text.is_empty() { step.verb.word() } else { &step.text };
     let outcome = match step.held {
         Some(true) => Outcome::Passed,
         None => Outcome::Skipped("a step before it did not hold".to_owned()),

@@ -15,8 +15,14 @@ pub mod junit;
 pub mod plain;
 pub mod sarif;
 pub mod terminal;
+mod verb;
 
 use std::collections::BTreeMap;
+
+pub use verb::VerbKind;
+
+/// The `who` of the timeline entries and decisive events that report a violation.
+pub const CHECKER: &str = "checker";
 
 /// How a run ended. An expectation that failed comes before a violation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -152,7 +158,7 @@ pub struct StepReport {
     /// Its place in the file.
     pub index: usize,
     /// Its verb.
-    pub verb: String,
+    pub verb: VerbKind,
     /// When it ended, in virtual seconds.
     pub at_seconds: f64,
     /// Whether it held; `None` if it was not run.

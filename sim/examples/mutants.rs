@@ -10,8 +10,8 @@
 
 use std::process::ExitCode;
 
+use sim::hunt::{self, Hunt};
 use sim::mutants::Mutant;
-use sim::mutants::hunt::{self, Hunt};
 
 fn main() -> ExitCode {
     let (mut budget, mut jobs, mut write, mut names) = (60.0, 2, false, Vec::new());

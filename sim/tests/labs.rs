@@ -33,7 +33,7 @@ fn assert_no_burst(scenario: &Scenario, report: &reports::RunReport) {
         _ => 0.0,
     };
     let offered: f64 = scenario.clients.iter().map(rate).sum();
-    for step in report.steps.iter().filter(|step| step.verb == "expect") {
+    for step in report.steps.iter().filter(|step| step.verb == scenario::VerbKind::Expect) {
         let Some((_, rest)) = step.detail.split_once(" rate ") else { continue };
         let measured: f64 = rest.split_once("/s").unwrap().0.parse().unwrap();
         assert!(measured <= 1.1 * offered, "{}, line {}: {}", scenario.name, step.line, step.detail);

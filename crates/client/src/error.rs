@@ -5,6 +5,8 @@ use alloc::string::{String, ToString};
 
 use wire::error::ErrorCode;
 
+const ILLEGAL_STATE: &str = "java.lang.IllegalStateException";
+
 /// An exception of a Java client.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
@@ -60,7 +62,7 @@ impl ClientError {
 
     /// `java.lang.IllegalStateException`: not now.
     pub fn illegal_state(message: impl Into<String>) -> ClientError {
-        ClientError { class: "java.lang.IllegalStateException", ..ClientError::kafka(message) }
+        ClientError { class: ILLEGAL_STATE, ..ClientError::kafka(message) }
     }
 
     /// `java.lang.IllegalArgumentException`: the caller asked for what cannot be.
@@ -77,6 +79,11 @@ impl ClientError {
     pub fn caused_by(mut self, cause: ClientError) -> ClientError {
         self.cause = Some(Box::new(cause));
         self
+    }
+
+    /// Returns true for a `java.lang.IllegalStateException`.
+    pub fn is_illegal_state(&self) -> bool {
+        self.class == ILLEGAL_STATE
     }
 
     /// The class without its package.

@@ -12,6 +12,9 @@ use bytes::Bytes;
 pub use wire::TopicPartition;
 use wire::drive::{Instant, Nanos};
 
+/// The text of the [`ClientEvent::Warning`] with which a client returns to its bootstrap servers, as Kafka logs it.
+pub const REBOOTSTRAPPING: &str = "Rebootstrapping";
+
 /// A message that was handed to a producer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Made {
@@ -282,6 +285,8 @@ pub enum ClientEvent {
         error: &'static str,
         /// The exception's message.
         message: String,
+        /// True for an `IllegalStateException`: the program called the producer out of order.
+        illegal_state: bool,
     },
 
     // --- all

@@ -86,7 +86,7 @@ impl Live {
             live.survey(&Wanted::default());
             live.scenario.topics.iter().all(|topic| {
                 (0..topic.partitions).all(|partition| {
-                    let state = live.player.observer.partitions.get(&(topic.name.clone(), partition));
+                    let state = live.player.observer.cluster.partitions.get(&(topic.name.clone(), partition));
                     state.is_some_and(|s| s.isr.len() == s.replicas.len() && s.leader >= 0)
                 })
             })

@@ -136,7 +136,8 @@ impl Live {
             })
             .collect();
         let alive = self.alive();
-        let partitions = self.player.observer.partitions.iter().filter(|((t, _), _)| topics.contains(t));
+        let partitions =
+            self.player.observer.cluster.partitions.iter().filter(|((t, _), _)| topics.contains(t));
         let (led, lost): (Vec<_>, Vec<_>) = partitions.partition(|(_, state)| alive.contains(&state.leader));
         !lost.is_empty() && !led.is_empty() && led.iter().all(|(at, _)| ended.contains(*at))
     }
@@ -145,9 +146,9 @@ impl Live {
     pub(crate) fn note(&mut self, facts: &Facts) {
         let Some(found) = &facts.partitions else { return };
         let (now, observer) = (self.now, &mut self.player.observer);
-        observer.partitions.retain(|at, _| found.contains_key(at));
+        observer.cluster.partitions.retain(|at, _| found.contains_key(at));
         for (at, after) in found {
-            let before = observer.partitions.get(at);
+            let before = observer.cluster.partitions.get(at);
             let is_old =
                 |before: &PartitionState| before == after || before.leader_epoch > after.leader_epoch;
             if before.is_some_and(is_old) {
@@ -160,8 +161,8 @@ impl Live {
             if let Some((text, tone)) = line.filter(|_| !self.nodes.speak() && !at.0.starts_with("__")) {
                 observer.tell(now, "cluster", text, tone);
             }
-            observer.partition_changes += 1;
-            observer.partitions.insert(at.clone(), after.clone());
+            observer.cluster.partition_changes += 1;
+            observer.cluster.partitions.insert(at.clone(), after.clone());
         }
         if let Some(brokers) = facts.brokers.as_ref().filter(|_| !self.nodes.speak()) {
             for gone in self.facts.brokers.iter().flatten().filter(|id| !brokers.contains(id)) {

@@ -40,7 +40,7 @@ impl Look<'_> {
     /// How many records below `end` a group should have processed and did not.
     fn missed_of(&self, group: &str, at: &TopicPartition, end: i64) -> Option<u64> {
         let observer = &self.player.observer;
-        let done = observer.processing.of_group(group).zip(observer.place(&at.topic, at.partition));
+        let done = observer.clients.processing.of_group(group).zip(observer.place(&at.topic, at.partition));
         if done.is_some_and(|(done, place)| done.has_all(place, end)) {
             return Some(0);
         }
@@ -76,11 +76,11 @@ impl View for Look<'_> {
     }
 
     fn partitions(&self, topic: &str) -> Vec<i32> {
-        self.player.observer.partitions.keys().filter(|(t, _)| t == topic).map(|(_, p)| *p).collect()
+        self.player.observer.cluster.partitions.keys().filter(|(t, _)| t == topic).map(|(_, p)| *p).collect()
     }
 
     fn partition(&self, topic: &str, partition: i32) -> Option<PartitionState> {
-        self.player.observer.partitions.get(&(topic.to_owned(), partition)).cloned()
+        self.player.observer.cluster.partitions.get(&(topic.to_owned(), partition)).cloned()
     }
 
     fn leader_log(&self, topic: &str, partition: i32) -> Option<(i64, i64)> {
@@ -150,7 +150,7 @@ impl View for Look<'_> {
             facts.committed.iter().map(|(at, offset)| (at.clone(), *offset)).collect();
         group.committed = committed.iter().map(|(at, offset)| (at.to_string(), *offset)).collect();
         group.lag = self.lag(name, &committed);
-        if let Some(done) = self.player.observer.processing.of_group(name) {
+        if let Some(done) = self.player.observer.clients.processing.of_group(name) {
             (group.processed, group.reprocessed) = (done.records, done.again);
         }
         Ok(group)

@@ -43,7 +43,7 @@ pub(crate) fn of(live: &mut Live, ended: Result<(), Stop>, options: &Options) ->
         clients: clients(scenario, player),
         groups: groups(scenario, &Look { live, player, content: &Content::new() }),
         options: known,
-        timeline: player.observer.timeline.clone(),
+        timeline: player.observer.timeline.entries.clone(),
         partitions: partitions(live),
         coverage: player.observer.coverage.report(&scenario.sometimes),
         warnings: scenario.warnings.iter().chain(&player.not_kept).cloned().collect(),
@@ -53,7 +53,8 @@ pub(crate) fn of(live: &mut Live, ended: Result<(), Stop>, options: &Options) ->
 }
 
 fn partitions(live: &Live) -> Vec<PartitionReport> {
-    let all = live.player.observer.partitions.iter().filter(|((topic, _), _)| !topic.starts_with("__"));
+    let all =
+        live.player.observer.cluster.partitions.iter().filter(|((topic, _), _)| !topic.starts_with("__"));
     all.map(|((topic, partition), state)| PartitionReport {
         partition: format!("{topic}-{partition}"),
         leader: (state.leader >= 0).then_some(state.leader),

@@ -40,25 +40,14 @@ pub fn measure(scenario: &Scenario, producer: &str, seed: u64) -> Result<Option<
         return Err(format!("error: the scenario has no producer \"{producer}\""));
     };
     let seconds = report.steps.last().map_or(0.0, |step| step.at_seconds);
-    let acks = acknowledged(outcome.edn.as_deref().unwrap_or_default());
     Ok(Some(Measured {
         seed,
         acked: client.acked,
         lost: client.lost,
         seconds,
-        unwritable: silence(&acks, seconds),
+        unwritable: silence(&outcome.ack_seconds, seconds),
         p99_ms: client.latency_ms.map(|[_, p99, _]| p99),
     }))
-}
-
-/// When messages were acknowledged, in seconds, from the history that `run --edn` writes: a line for each operation.
-fn acknowledged(history: &str) -> Vec<f64> {
-    let sent = history.lines().filter(|line| line.contains(":type :ok, :f :send"));
-    let times = sent.filter_map(|line| {
-        let time = line.split_once(":time ")?.1.split([',', ' ']).next()?;
-        Some(time.parse::<u64>().ok()? as f64 / 1e9)
-    });
-    times.collect()
 }
 
 /// How much of the time from 0 to `end` lies in pauses between acknowledgements that are longer than [`PAUSE`].
@@ -79,13 +68,7 @@ mod tests {
 
     #[test]
     fn pauses_between_acknowledgements() {
-        let history = "; a comment\n\
-            {:index 0, :time 500000000, :process 0, :type :invoke, :f :send, :value [[:send 0 0]]}\n\
-            {:index 1, :time 900000000, :process 0, :type :ok, :f :send, :value [[:send 0 [0 0]]]}\n\
-            {:index 2, :time 1000000000, :process 0, :type :ok, :f :poll, :value [[:poll]]}\n\
-            {:index 3, :time 4900000000, :process 0, :type :ok, :f :send, :value [[:send 0 [1 1]]]}\n";
-        let acks = acknowledged(history);
-        assert_eq!(acks, [0.9, 4.9]);
+        let acks = [0.9, 4.9];
         assert!((silence(&acks, 5.5) - 4.0).abs() < 1e-9);
         assert!((silence(&acks, 8.0) - 7.1).abs() < 1e-9);
         assert_eq!(silence(&[], 60.0), 60.0);

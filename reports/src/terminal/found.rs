@@ -73,7 +73,7 @@ fn sentences(violation: &ViolationReport) -> impl Iterator<Item = &str> {
 
 /// Whether these events are all among those told before. When a checker found it is no event of the story.
 fn tells_all(told: &[StoryRow], rows: &[StoryRow]) -> bool {
-    rows.iter().all(|row| row.who == "checker" || told.contains(row))
+    rows.iter().all(|row| row.who == crate::CHECKER || told.contains(row))
 }
 
 /// The decisive events of a violation, as a table.

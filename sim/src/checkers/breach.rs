@@ -4,9 +4,9 @@
 
 use std::sync::Arc;
 
+use super::Checker;
 use super::excuse::Excuse;
 use super::history::Message;
-use super::names::Checker;
 use super::transactions::Outcome;
 use crate::world::SimTime;
 

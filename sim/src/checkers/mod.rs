@@ -12,13 +12,12 @@ pub mod history;
 pub mod incarnations;
 pub mod jepsen;
 pub mod judge;
-mod names;
 pub mod positions;
 pub mod quorum;
 pub mod replicas;
 pub mod storage;
 pub mod transactions;
 
+pub use crate::checker_names::Checker;
 pub use breach::{Breach, Cause, Detail, Seen, Subject};
 pub use excuse::Excuse;
-pub use names::Checker;

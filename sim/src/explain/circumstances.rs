@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use super::record::{Fact, Told};
 use super::story::{Scene, ids, is_downfall, said};
 use crate::checkers::{Checker, Subject};
+use crate::runner::observer::recording::{Fact, Told};
 
 /// What tells most of a finding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -100,7 +100,7 @@ fn fallen(scene: &Scene<'_>, facts: &[&Fact]) -> Option<String> {
         let Told::Proc(event) = &fact.what else { return None };
         let other = matches!(scene.breach.subject, Subject::Node(id) if fact.node != Some(id));
         (is_downfall(event) && !other)
-            .then(|| format!("{} {} at {}", fact.who, said(&event.to_string(), false), scene.clock(fact.at)))
+            .then(|| format!("{} {} at {}", fact.who, said(event, false), scene.clock(fact.at)))
     };
     last(facts, 2, say).map(|text| text + ".")
 }

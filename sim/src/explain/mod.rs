@@ -1,13 +1,12 @@
 //! Why something was found: the story of the record concerned, the decisive events, and what would have prevented it.
 //!
 //! The run itself keeps nothing for that. When it has found something, the same seed runs again and keeps what concerns
-//! the findings ([`record`]): that is the same run, event by event, and costs as little. [`story`] tells it in at most
+//! the findings ([`Recording`]): that is the same run, event by event, and costs as little. [`story`] tells it in at most
 //! five sentences and a table; [`remedy`] lists what might have prevented it, and [`trial`] runs the same seed with one
 //! change after the other until one has.
 
 pub mod change;
 pub mod circumstances;
-pub mod record;
 pub mod remedy;
 pub mod story;
 pub mod trial;
@@ -17,9 +16,9 @@ use reports::{RemedyReport, RunReport, StoryReport};
 use crate::checkers::evidence::settings::Settings;
 use crate::checkers::judge::Finding;
 use crate::checkers::{Detail, Excuse};
+use crate::runner::observer::recording::{Recording, Watch};
 use crate::runner::{self, RunError, RunOptions};
 use crate::scenario::Scenario;
-use record::{Recording, Watch};
 use story::Scene;
 use trial::Trials;
 

@@ -10,7 +10,7 @@ use super::change::Change;
 use crate::checkers::judge::Finding;
 use crate::checkers::{Checker, Excuse};
 use crate::mutants::Mutant;
-use crate::scenario::{Scenario, Verb};
+use crate::scenario::Scenario;
 
 /// What may have prevented a finding.
 #[derive(Clone, Debug)]
@@ -197,46 +197,20 @@ fn without_steps(scenario: &Scenario, steps: &[StepReport], found: f64) -> Vec<R
         began = step.at_seconds;
     }
     let before = || scenario.steps.iter().rev().filter(|step| words.contains_key(&step.index));
-    let commands = before().filter(|step| matches!(step.verb, Verb::Command(_)));
-    let faults = before().filter(|step| does_harm(&step.verb));
+    let commands = before().filter(|step| step.verb.command_line().is_some());
+    let faults = before().filter(|step| step.verb.kind().is_fault());
     let without = |step: &crate::scenario::Step| {
         let mut scenario = scenario.clone();
         scenario.steps.retain(|other| other.index != step.index);
-        let (what, words) = match &step.verb {
-            Verb::Command(command) => ("command", command.line.as_str()),
-            verb => ("step", Some(words[&step.index]).filter(|text| !text.is_empty()).unwrap_or(verb.word())),
+        let (what, words) = match step.verb.command_line() {
+            Some(line) => ("command", line),
+            None => {
+                ("step", Some(words[&step.index]).filter(|text| !text.is_empty()).unwrap_or(step.verb.word()))
+            }
         };
         let (text, settings) =
             (format!("leaving out one {what}"), vec![format!("step {}: {words}", step.index)]);
         Remedy { text, settings, scenario }
     };
     commands.chain(faults).map(without).collect()
-}
-
-/// Whether a step takes something away from the cluster.
-fn does_harm(verb: &Verb) -> bool {
-    match verb {
-        Verb::Kill(_)
-        | Verb::Stop(..)
-        | Verb::PowerOff(..)
-        | Verb::Pause(_)
-        | Verb::Wipe(_)
-        | Verb::Restore(_)
-        | Verb::Cut(_)
-        | Verb::Reset(_)
-        | Verb::Link(_)
-        | Verb::Names(_)
-        | Verb::Disk(_)
-        | Verb::Clock(_) => true,
-        Verb::Wait(_)
-        | Verb::Command(_)
-        | Verb::Type(_)
-        | Verb::Resume(_)
-        | Verb::Start(_)
-        | Verb::Snapshot(_)
-        | Verb::Heal(_)
-        | Verb::Chaos(_)
-        | Verb::Expect(_)
-        | Verb::Repeat(_) => false,
-    }
 }

@@ -7,9 +7,9 @@ use broker_core::event::{BatchMark, PartitionState};
 use reports::StoryRow;
 
 use super::circumstances::{self, Angle, angle};
-use super::record::{Fact, Told};
 use crate::checkers::{Breach, Checker};
-use crate::world::{ProcEvent, SimTime};
+use crate::runner::observer::recording::{Fact, Told};
+use crate::world::{ProcEvent, SimTime, Unsynced};
 
 /// A finding has at most so many sentences.
 const SENTENCES: usize = 5;
@@ -210,9 +210,9 @@ impl<'a> Plot<'a> {
     fn falling(&self, scene: &Scene<'_>) -> Option<String> {
         let told = |fact: &&&Fact| {
             let Told::Proc(event) = &fact.what else { unreachable!("downfalls are of processes") };
-            (fact.who.clone(), fact.at, event.to_string())
+            (fact.who.clone(), fact.at, event.clone())
         };
-        let mut told: Vec<(Arc<str>, SimTime, String)> =
+        let mut told: Vec<(Arc<str>, SimTime, ProcEvent)> =
             self.downfalls.iter().map(|fact| told(&fact)).collect();
         // Several at one instant are one event.
         let (who, at, what) = told.first()?.clone();
@@ -327,11 +327,14 @@ pub(super) fn is_downfall(event: &ProcEvent) -> bool {
 }
 
 /// A process's event as part of a sentence.
-pub(super) fn said(event: &str, several: bool) -> String {
+pub(super) fn said(event: &ProcEvent, several: bool) -> String {
     let to_be = if several { "were" } else { "was" };
     match event {
-        "killed" | "paused" | "wiped" => format!("{to_be} {event}"),
-        other => other.replace(", and all", " and all"),
+        ProcEvent::Killed | ProcEvent::Paused | ProcEvent::Wiped => format!("{to_be} {event}"),
+        ProcEvent::PowerLost { unsynced: Unsynced::Lost } => {
+            "lost power and all that was not synced".to_owned()
+        }
+        other => other.to_string(),
     }
 }
 
@@ -392,7 +395,7 @@ fn rows(scene: &Scene<'_>, facts: &[&Fact], plot: Option<&Plot<'_>>) -> Vec<Stor
     }
     rows.push(StoryRow {
         at_seconds: scene.seconds(scene.found),
-        who: "checker".to_owned(),
+        who: reports::CHECKER.to_owned(),
         event: format!("finds {}", scene.breach.checker),
         offsets: scene.breach.offset.map_or(String::new(), |offset| offset.to_string()),
     });

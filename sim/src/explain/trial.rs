@@ -11,7 +11,7 @@ use reports::{ClientReport, RunReport, StepReport};
 use super::remedy::Remedy;
 use crate::checkers::judge::Finding;
 use crate::runner::{self, Attempt, RunOptions};
-use crate::scenario::{Client, ClientKind, Duration, Scenario, Verb};
+use crate::scenario::{Client, ClientKind, Duration, Scenario, VerbKind};
 
 /// All trials together take at most this many times the length of the run. The run itself and its recording are two
 /// more.
@@ -120,8 +120,7 @@ fn paced(mut scenario: Scenario, steps: &[StepReport]) -> Scenario {
         began = step.at_seconds;
     }
     for step in &mut scenario.steps {
-        let Verb::Expect(expect) = &mut step.verb else { continue };
-        if let (Some(within), Some(took)) = (&mut expect.within, took.get(&step.index)) {
+        if let (Some(within), Some(took)) = (step.verb.within_mut(), took.get(&step.index)) {
             *within = (*within).min(Duration(((took + 1.0) * 1e9) as u64));
         }
     }
@@ -131,8 +130,8 @@ fn paced(mut scenario: Scenario, steps: &[StepReport]) -> Scenario {
 /// Whether a fault of the run that is explained happened in a trial as well. One that is left out has no report there, and
 /// what mends has nothing to mend without it.
 fn happened(step: &StepReport, tried: &[StepReport]) -> bool {
-    let matters = step.held == Some(true)
-        && !matches!(step.verb.as_str(), "expect" | "wait" | "command" | "start" | "resume" | "heal");
+    let is_passive = step.verb == VerbKind::Wait || step.verb.is_check() || step.verb.is_recovery();
+    let matters = step.held == Some(true) && !is_passive;
     let mut same = tried.iter().filter(|other| other.index == step.index).peekable();
     !matters || same.peek().is_none() || same.any(|other| other.held == Some(true))
 }

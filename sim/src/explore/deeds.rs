@@ -11,7 +11,8 @@ use serde_json::{Map, Value, json};
 use super::commands;
 use super::land::{Client, Land};
 use super::shapes::{self, Word, Words};
-use crate::scenario::VERBS;
+use crate::scenario::VerbKind;
+use crate::scenario::shape::ObjectId;
 
 /// So long after it was started, a node that lost something has caught up, in milliseconds.
 const CAUGHT_UP: i64 = 15_000;
@@ -85,11 +86,11 @@ impl Land {
     /// Something that begins at a time; returns from when on the next one may begin.
     fn deed(&mut self, story: &mut Story, at: i64, number: usize) -> i64 {
         let name = format!("deed-{number}");
-        let verbs: Vec<(usize, &str)> = VERBS.iter().map(|verb| (weight(verb.word()), verb.word())).collect();
+        let verbs: Vec<(usize, VerbKind)> = VerbKind::ALL.iter().map(|verb| (weight(*verb), *verb)).collect();
         let verb = *self.dice().weighted(&verbs);
         match verb {
-            "chaos" => self.chaos(story, at),
-            "command" if self.dice().one_in(4) => {
+            VerbKind::Chaos => self.chaos(story, at),
+            VerbKind::Command if self.dice().one_in(4) => {
                 let [there, again] = commands::there_and_back(self, &name);
                 let back = at + self.dice().scale(20, 5_000);
                 story.add(at, there);
@@ -99,12 +100,12 @@ impl Land {
                 }
                 back
             }
-            "command" => {
+            VerbKind::Command => {
                 let step = commands::step(self, &name);
                 story.add(at, step);
                 at
             }
-            "repeat" => {
+            VerbKind::Repeat => {
                 let round = [
                     commands::step(self, &name),
                     json!({ "wait": shapes::duration(self.dice(), 10, 3_000) }),
@@ -112,10 +113,12 @@ impl Land {
                 story.add(at, json!({ "repeat": { "times": self.dice().between(2, 4), "steps": round } }));
                 at
             }
-            "kill" | "stop" | "pause" => self.process(story, at, verb),
-            "power_off" => self.power_off(story, at),
-            "wipe" => self.wipe(story, at),
-            "cut" | "link" | "names" | "clock" => self.weather(story, at, verb),
+            VerbKind::Kill | VerbKind::Stop | VerbKind::Pause => self.process(story, at, verb),
+            VerbKind::PowerOff => self.power_off(story, at),
+            VerbKind::Wipe => self.wipe(story, at),
+            VerbKind::Cut | VerbKind::Link | VerbKind::Names | VerbKind::Clock => {
+                self.weather(story, at, verb)
+            }
             _ => {
                 let step = self.verb(verb);
                 step.into_iter().for_each(|step| story.add(at, step));
@@ -125,27 +128,27 @@ impl Land {
     }
 
     /// A step with this verb, as its table has it.
-    fn verb(&mut self, verb: &str) -> Option<Value> {
+    fn verb(&mut self, verb: VerbKind) -> Option<Value> {
         let table = shapes::table(shapes::scenario(), "steps");
-        let field = table.fields.iter().find(|field| field.name == verb)?;
-        let value = match self.word(table.name, verb, &Map::new()) {
+        let field = table.fields.iter().find(|field| field.name == verb.word())?;
+        let value = match self.word(table.id, verb.word(), &Map::new()) {
             Word::Is(value) => value,
             Word::Away => return None,
             Word::Any => shapes::value(self, field)?,
         };
-        Some(json!({ verb: value }))
+        Some(json!({ verb.word(): value }))
     }
 
     fn chaos(&mut self, story: &mut Story, at: i64) -> i64 {
         // Chaos takes who runs, and lets everybody go on at its end.
         let at = story.free.values().copied().fold(at, i64::max);
-        let Some(step) = self.verb("chaos") else { return at };
+        let Some(step) = self.verb(VerbKind::Chaos) else { return at };
         story.add(at, step);
         at + 1
     }
 
     /// A process dies, ends or freezes, and comes back.
-    fn process(&mut self, story: &mut Story, at: i64, verb: &str) -> i64 {
+    fn process(&mut self, story: &mut Story, at: i64, verb: VerbKind) -> i64 {
         // Some members of groups are away for about as long as sessions and transactions last, or longer.
         let members = self.clients.iter().filter(|client| client.group.is_some());
         let members: Vec<String> = members.map(|client| client.name.clone()).collect();
@@ -161,15 +164,15 @@ impl Land {
         }
         let name = self.dice().pick(&free).clone();
         let back = at + self.dice().scale(shortest, longest);
-        let mut step = json!({ verb: name });
+        let mut step = json!({ verb.word(): name });
         // Whoever waits for the end of a stop waits while time passes.
-        if verb == "stop" {
+        if verb == VerbKind::Stop {
             step["wait"] = json!(false);
         }
         story.add(at, step);
-        let end = if verb == "pause" { "resume" } else { "start" };
+        let end = if verb == VerbKind::Pause { "resume" } else { "start" };
         // What was told to stop may take its time.
-        if verb == "stop" {
+        if verb == VerbKind::Stop {
             // It may have ended by itself before.
             let down = json!({ "node": name, "state": { "not": "stopping" } });
             story.add(back, json!({ "expect": down, "within": "10m" }));
@@ -212,14 +215,14 @@ impl Land {
     }
 
     /// Something is wrong with links, names or clocks for a while.
-    fn weather(&mut self, story: &mut Story, at: i64, verb: &str) -> i64 {
+    fn weather(&mut self, story: &mut Story, at: i64, verb: VerbKind) -> i64 {
         let Some(step) = self.verb(verb) else { return at };
         let end = match verb {
-            "cut" => json!({ "heal": { "between": step["cut"]["between"] } }),
-            "link" => {
+            VerbKind::Cut => json!({ "heal": { "between": step["cut"]["between"] } }),
+            VerbKind::Link => {
                 json!({ "link": { "from": step["link"]["from"], "to": step["link"]["to"], "default": true } })
             }
-            "names" => json!({ "names": { "fault": "none" } }),
+            VerbKind::Names => json!({ "names": { "fault": "none" } }),
             _ => json!({ "clock": { "node": step["clock"]["node"], "default": true } }),
         };
         let lasts = self.dice().scale(50, 20_000);
@@ -239,43 +242,56 @@ impl Land {
     }
 
     /// What belongs to steps.
-    pub(super) fn of_step(&mut self, object: &str, key: &str, so_far: &Map<String, Value>) -> Option<Word> {
+    pub(super) fn of_step(
+        &mut self,
+        object: ObjectId,
+        key: &str,
+        so_far: &Map<String, Value>,
+    ) -> Option<Word> {
         let away = Some(Word::Away);
         Some(Word::Is(match (object, key) {
-            ("chaos", "for") => json!(format!("{}ms", self.dice().scale(2_000, 20_000))),
-            ("chaos", "every") => json!(shapes::durations(self.dice(), 50, 3_000)),
-            ("chaos", "keep") => json!({ "quorum": true, "min_isr": true }),
+            (ObjectId::Chaos, "for") => json!(format!("{}ms", self.dice().scale(2_000, 20_000))),
+            (ObjectId::Chaos, "every") => json!(shapes::durations(self.dice(), 50, 3_000)),
+            (ObjectId::Chaos, "keep") => json!({ "quorum": true, "min_isr": true }),
             // Each seed draws its own kinds of those that can be covered.
-            ("chaos", "faults") => return away,
-            ("a cut" | "a reset", "between") => json!([self.side(), "rest"]),
-            ("a link", "from" | "to") => {
+            (ObjectId::Chaos, "faults") => return away,
+            (ObjectId::Cut | ObjectId::Reset, "between") => json!([self.side(), "rest"]),
+            (ObjectId::Link, "from" | "to") => {
                 json!(if so_far.contains_key("from") { json!("rest") } else { self.side() })
             }
-            ("a link", "default") => return away,
-            ("a link", "latency") => json!(shapes::durations(self.dice(), 1, 500)),
-            ("a fault of name resolution", "fault") => json!("unknown"),
-            ("a fault of name resolution", "of" | "at") => self.side(),
-            ("a clock change", "node") => {
+            (ObjectId::Link, "default") => return away,
+            (ObjectId::Link, "latency") => json!(shapes::durations(self.dice(), 1, 500)),
+            (ObjectId::NamesFault, "fault") => json!("unknown"),
+            (ObjectId::NamesFault, "of" | "at") => self.side(),
+            (ObjectId::ClockChange, "node") => {
                 let nodes = self.nodes();
                 json!(self.dice().pick(&nodes))
             }
-            ("a clock change", "step") => {
+            (ObjectId::ClockChange, "step") => {
                 let (sign, size) = (*self.dice().pick(&["", "-"]), self.dice().scale(10, 600_000));
                 json!(format!("{sign}{size}ms"))
             }
-            ("a clock change", "drift_ppm") => json!(self.dice().between(-1_000, 1_000)),
-            ("a clock change", "default") => return away,
+            (ObjectId::ClockChange, "drift_ppm") => json!(self.dice().between(-1_000, 1_000)),
+            (ObjectId::ClockChange, "default") => return away,
             _ => return None,
         }))
     }
 }
 
 /// How often a verb comes. Those that only go with others, or that ask for something, come with these.
-fn weight(verb: &str) -> usize {
+fn weight(verb: VerbKind) -> usize {
     match verb {
-        "chaos" | "command" => 6,
-        "kill" | "stop" | "pause" => 3,
-        "wait" | "type" | "start" | "resume" | "expect" | "heal" | "snapshot" | "restore" | "disk" => 0,
+        VerbKind::Chaos | VerbKind::Command => 6,
+        VerbKind::Kill | VerbKind::Stop | VerbKind::Pause => 3,
+        VerbKind::Wait
+        | VerbKind::Type
+        | VerbKind::Start
+        | VerbKind::Resume
+        | VerbKind::Expect
+        | VerbKind::Heal
+        | VerbKind::Snapshot
+        | VerbKind::Restore
+        | VerbKind::Disk => 0,
         _ => 1,
     }
 }

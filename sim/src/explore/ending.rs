@@ -196,7 +196,7 @@ impl Ending {
     }
 
     fn leaders(&mut self, look: &Look<'_>) -> Part {
-        let partitions = look.player.observer.partitions.iter();
+        let partitions = look.player.observer.cluster.partitions.iter();
         let without = partitions.filter(|(_, state)| state.leader < 0).map(|((topic, _), _)| topic);
         for topic in without.collect::<SortedSet<_>>() {
             let led = json!({ "topic": topic, "leader": { "not": "none" } });
@@ -290,6 +290,7 @@ fn only_damaged_lack_leaders(look: &Look<'_>) -> bool {
     let damage = look.player.damage(look);
     look.player
         .observer
+        .cluster
         .partitions
         .iter()
         .all(|(key, state)| state.leader >= 0 || damage.leaderless.contains(key))
@@ -302,7 +303,7 @@ impl Script for Ending {
 
     fn after_run(&mut self, player: &Player, world: &World) {
         let mut replicas: SortedMap<i32, usize> = SortedMap::new();
-        for broker in player.observer.partitions.values().flat_map(|state| &state.replicas) {
+        for broker in player.observer.cluster.partitions.values().flat_map(|state| &state.replicas) {
             *replicas.entry(*broker).or_default() += 1;
         }
         self.partitions_per_broker = replicas.values().copied().max().unwrap_or(0);

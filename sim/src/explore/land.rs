@@ -10,6 +10,7 @@ use super::shapes::{self, Word, Words};
 use super::size::Size;
 use crate::scenario::BOOTSTRAP_SERVERS;
 use crate::scenario::format::CLIENT_KINDS;
+use crate::scenario::shape::ObjectId;
 
 /// A topic of the file.
 #[derive(Clone, Debug)]
@@ -349,31 +350,31 @@ impl Land {
     }
 
     /// What belongs to a cluster, its nodes and its topics.
-    fn of_cluster(&mut self, object: &str, key: &str) -> Option<Word> {
+    fn of_cluster(&mut self, object: ObjectId, key: &str) -> Option<Word> {
         Some(Word::Is(match (object, key) {
-            ("a cluster", "brokers") => self.brokers_in_file(),
-            ("a cluster", "controllers") if self.is_combined() => json!("combined"),
-            ("a cluster", "controllers") => json!(self.controllers.len()),
-            ("a cluster", "config") => self.node_settings(),
-            ("a cluster", "mutants") => return Some(Word::Away),
+            (ObjectId::Cluster, "brokers") => self.brokers_in_file(),
+            (ObjectId::Cluster, "controllers") if self.is_combined() => json!("combined"),
+            (ObjectId::Cluster, "controllers") => json!(self.controllers.len()),
+            (ObjectId::Cluster, "config") => self.node_settings(),
+            (ObjectId::Cluster, "mutants") => return Some(Word::Away),
             // A node that begins with nothing is sent a mebibyte of the metadata log within one request's time.
-            ("a network", "bandwidth") => {
+            (ObjectId::Network, "bandwidth") => {
                 json!(format!("{}KiB/s", self.dice.scale(1_024 * self.pace, 20_000)))
             }
-            ("a network", "latency") => json!(format!("100us..{}us", self.dice.scale(200, 5_000))),
-            ("a network", "connect") => json!(shapes::durations(&mut self.dice, 1, 50)),
+            (ObjectId::Network, "latency") => json!(format!("100us..{}us", self.dice.scale(200, 5_000))),
+            (ObjectId::Network, "connect") => json!(shapes::durations(&mut self.dice, 1, 50)),
             // What comes later than sessions last fences brokers for ever.
-            ("a tail of latencies", "latency") => {
+            (ObjectId::LatencyTail, "latency") => {
                 json!(shapes::durations(&mut self.dice, 10, 4_000 / self.pace))
             }
-            ("a host", "start") => json!(shapes::durations(&mut self.dice, 100, 2_000)),
-            ("a host", "fsync") => json!(shapes::durations(&mut self.dice, 1, 10)),
-            ("a host", _) => json!(format!("{}us", self.dice.scale(1, 20))),
-            ("a topic", "name") => json!(self.topics.last()?.name),
-            ("a topic", "partitions") => json!(self.topics.last()?.partitions),
-            ("a topic", "replication_factor") => json!(self.replicas()),
-            ("a topic", "assignment") => return Some(Word::Away),
-            ("a topic", "config") => {
+            (ObjectId::Host, "start") => json!(shapes::durations(&mut self.dice, 100, 2_000)),
+            (ObjectId::Host, "fsync") => json!(shapes::durations(&mut self.dice, 1, 10)),
+            (ObjectId::Host, _) => json!(format!("{}us", self.dice.scale(1, 20))),
+            (ObjectId::Topic, "name") => json!(self.topics.last()?.name),
+            (ObjectId::Topic, "partitions") => json!(self.topics.last()?.partitions),
+            (ObjectId::Topic, "replication_factor") => json!(self.replicas()),
+            (ObjectId::Topic, "assignment") => return Some(Word::Away),
+            (ObjectId::Topic, "config") => {
                 let count = self.dice.below(5);
                 json!(settings::some(&mut self.dice, Whose::Topic, count, self.pace))
             }
@@ -382,13 +383,15 @@ impl Land {
     }
 
     /// What belongs to clients.
-    fn of_client(&mut self, object: &str, key: &str, so_far: &Map<String, Value>) -> Option<Word> {
+    fn of_client(&mut self, object: ObjectId, key: &str, so_far: &Map<String, Value>) -> Option<Word> {
         let away = Some(Word::Away);
         Some(Word::Is(match (object, key) {
-            ("a producer", "config") => self.client_settings(&[Kind::Producer]),
-            ("a consumer", "config") => self.client_settings(&[Kind::Consumer]),
-            ("a transactional client", "config") => self.client_settings(&[Kind::Consumer, Kind::Producer]),
-            ("an admin client", "config" | "rack") | ("a producer", "rack") => return away,
+            (ObjectId::Producer, "config") => self.client_settings(&[Kind::Producer]),
+            (ObjectId::Consumer, "config") => self.client_settings(&[Kind::Consumer]),
+            (ObjectId::TransactionalClient, "config") => {
+                self.client_settings(&[Kind::Consumer, Kind::Producer])
+            }
+            (ObjectId::AdminClient, "config" | "rack") | (ObjectId::Producer, "rack") => return away,
             (_, "start") if !self.dice.one_in(5) => return away,
             (_, "start") => json!("later"),
             // Two processes with one id take each other's place.
@@ -401,35 +404,35 @@ impl Land {
             (_, "processing") if !self.dice.one_in(3) => return away,
             // Who is slower than the others write is never done.
             (_, "processing") => json!(shapes::duration(&mut self.dice, 1, 4)),
-            ("a transactional client", "transaction_size") => match self.dice.below(8) {
+            (ObjectId::TransactionalClient, "transaction_size") => match self.dice.below(8) {
                 0 => json!(self.dice.scale(1, 10)),
                 _ => json!(self.dice.scale(20, 200)),
             },
-            ("a producer", "topic") => json!(self.written()),
-            ("a transactional client", "from") => json!(self.source()),
-            ("a producer", "count") if !self.dice.one_in(6) => return away,
-            ("a producer", "count") => json!(self.dice.scale(10, 1_000)),
-            ("a producer", "keys") => {
+            (ObjectId::Producer, "topic") => json!(self.written()),
+            (ObjectId::TransactionalClient, "from") => json!(self.source()),
+            (ObjectId::Producer, "count") if !self.dice.one_in(6) => return away,
+            (ObjectId::Producer, "count") => json!(self.dice.scale(10, 1_000)),
+            (ObjectId::Producer, "keys") => {
                 let chosen = so_far.get("topic").and_then(Value::as_str);
                 let needs_key = |topic: &Topic| topic.compacted && chosen == Some(&topic.name);
                 let least = i64::from(self.topics.iter().any(needs_key));
                 let most = self.size.replicas_per_broker.max(50);
                 json!(self.dice.scale(0, most).max(least))
             }
-            ("a producer", "partition") => return away,
-            ("a transactional client", "to") => match self.target(so_far.get("from")?.as_str()?) {
+            (ObjectId::Producer, "partition") => return away,
+            (ObjectId::TransactionalClient, "to") => match self.target(so_far.get("from")?.as_str()?) {
                 Some(target) => json!(target),
                 None => return away,
             },
             // Who aborts each transaction copies the same messages for ever.
-            ("a transactional client", "abort_every") => match self.dice.between(0, 7) {
+            (ObjectId::TransactionalClient, "abort_every") => match self.dice.between(0, 7) {
                 1 => json!(0),
                 every => json!(every),
             },
-            ("a transactional client", "group") => json!(self.group()),
+            (ObjectId::TransactionalClient, "group") => json!(self.group()),
             // A consumer has a group, or partitions of its own.
-            ("a consumer", "topics") if self.dice.one_in(4) => return away,
-            ("a consumer", "topics") => {
+            (ObjectId::Consumer, "topics") if self.dice.one_in(4) => return away,
+            (ObjectId::Consumer, "topics") => {
                 let mut topics = vec![self.source()];
                 let other = self.dice.pick(&self.topics).name.clone();
                 if self.dice.one_in(2) && !topics.contains(&other) {
@@ -437,24 +440,24 @@ impl Land {
                 }
                 json!(topics)
             }
-            ("a consumer", "group") if so_far.contains_key("topics") => json!(self.group()),
+            (ObjectId::Consumer, "group") if so_far.contains_key("topics") => json!(self.group()),
             // Who is no member commits for a group that nobody else has.
-            ("a consumer", "group") if !so_far.contains_key("instances") && self.dice.one_in(2) => {
+            (ObjectId::Consumer, "group") if !so_far.contains_key("instances") && self.dice.one_in(2) => {
                 json!(format!("of-{}", self.clients.last()?.name))
             }
-            ("a consumer", "partitions") if !so_far.contains_key("topics") => json!([self.partition()]),
-            ("a consumer", "from") if !so_far.contains_key("group") => json!("beginning"),
-            ("a consumer", "group" | "partitions" | "from") => return away,
-            ("an admin client", "every") => json!(shapes::durations(&mut self.dice, 300, 5_000)),
-            ("an admin client", "command") => json!(commands::without_files(self)),
-            ("a hostile client", "targets") => json!(["brokers", "controllers"]),
+            (ObjectId::Consumer, "partitions") if !so_far.contains_key("topics") => json!([self.partition()]),
+            (ObjectId::Consumer, "from") if !so_far.contains_key("group") => json!("beginning"),
+            (ObjectId::Consumer, "group" | "partitions" | "from") => return away,
+            (ObjectId::AdminClient, "every") => json!(shapes::durations(&mut self.dice, 300, 5_000)),
+            (ObjectId::AdminClient, "command") => json!(commands::without_files(self)),
+            (ObjectId::HostileClient, "targets") => json!(["brokers", "controllers"]),
             _ => return None,
         }))
     }
 }
 
 impl Words for Land {
-    fn word(&mut self, object: &str, key: &str, so_far: &Map<String, Value>) -> Word {
+    fn word(&mut self, object: ObjectId, key: &str, so_far: &Map<String, Value>) -> Word {
         let known = self.of_cluster(object, key).or_else(|| self.of_client(object, key, so_far));
         known.or_else(|| self.of_step(object, key, so_far)).unwrap_or(Word::Any)
     }

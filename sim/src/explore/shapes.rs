@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 
 use super::dice::Dice;
 use crate::scenario::format::SCENARIO;
-use crate::scenario::shape::{Field, Object, Shape};
+use crate::scenario::shape::{Field, Object, ObjectId, Shape};
 
 /// What is drawn for a key of an object.
 pub enum Word {
@@ -23,7 +23,7 @@ pub enum Word {
 /// Knows what names and numbers mean.
 pub trait Words {
     /// What may stand there; `so_far` are the object's keys before it.
-    fn word(&mut self, object: &str, key: &str, so_far: &Map<String, Value>) -> Word;
+    fn word(&mut self, object: ObjectId, key: &str, so_far: &Map<String, Value>) -> Word;
     /// Where chance comes from.
     fn dice(&mut self) -> &mut Dice;
 }
@@ -32,7 +32,7 @@ pub trait Words {
 pub fn object(words: &mut dyn Words, object: &Object) -> Option<Value> {
     let mut drawn = Map::new();
     for field in object.fields {
-        let value = match words.word(object.name, field.name, &drawn) {
+        let value = match words.word(object.id, field.name, &drawn) {
             Word::Is(value) => Some(value),
             Word::Away => None,
             Word::Any if field.required || words.dice().one_in(4) => value(words, field),

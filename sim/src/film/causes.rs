@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use broker_core::event::{ChangeReason, FenceReason, PartitionState};
+use reports::VerbKind;
 use wire::sorted::SortedMap;
 
 use super::Film;
@@ -81,11 +82,10 @@ impl Causes<'_> {
     }
 
     /// The step that does this, if it is being played.
-    fn step(&self, at: usize, verbs: &[&str]) -> Option<usize> {
+    fn step(&self, at: usize, verb: VerbKind) -> Option<usize> {
         self.last(Key::Step).filter(|step| {
             let step = &self.film.facts[*step];
-            step.at == self.film.facts[at].at
-                && matches!(step.told, Told::Step { verb } if verbs.contains(&verb))
+            step.at == self.film.facts[at].at && step.told == Told::Step { verb }
         })
     }
 
@@ -105,8 +105,8 @@ impl Causes<'_> {
         match &fact.told {
             Told::Note | Told::Output => self.last(Key::Step),
             Told::Process(event) => self.of_process(at, proc, event),
-            Told::Disk => self.step(at, &["disk"]),
-            Told::Clock => self.step(at, &["clock"]),
+            Told::Disk => self.step(at, VerbKind::Disk),
+            Told::Clock => self.step(at, VerbKind::Clock),
             Told::Line { event: "Started" } => self.last(Key::Process(proc)),
             Told::Line { event: "Warning" } if !self.nodes.values().any(|node| *node == proc) => {
                 self.missed()
@@ -143,14 +143,14 @@ impl Causes<'_> {
 
     fn of_process(&self, at: usize, proc: u32, event: &ProcEvent) -> Option<usize> {
         match event {
-            ProcEvent::Started { .. } => self.step(at, &["start"]),
-            ProcEvent::Killed => self.step(at, &["kill"]),
-            ProcEvent::AskedToStop => self.step(at, &["stop"]),
-            ProcEvent::PowerLost { .. } => self.step(at, &["power_off"]),
-            ProcEvent::Paused => self.step(at, &["pause"]),
-            ProcEvent::Resumed => self.step(at, &["resume"]),
-            ProcEvent::Wiped => self.step(at, &["wipe"]),
-            ProcEvent::Restored { .. } => self.step(at, &["restore"]),
+            ProcEvent::Started { .. } => self.step(at, VerbKind::Start),
+            ProcEvent::Killed => self.step(at, VerbKind::Kill),
+            ProcEvent::AskedToStop => self.step(at, VerbKind::Stop),
+            ProcEvent::PowerLost { .. } => self.step(at, VerbKind::PowerOff),
+            ProcEvent::Paused => self.step(at, VerbKind::Pause),
+            ProcEvent::Resumed => self.step(at, VerbKind::Resume),
+            ProcEvent::Wiped => self.step(at, VerbKind::Wipe),
+            ProcEvent::Restored { .. } => self.step(at, VerbKind::Restore),
             ProcEvent::Running | ProcEvent::Exited { .. } => self.last(Key::Process(proc)),
             ProcEvent::Halted { .. } | ProcEvent::OpenFailed { .. } => self.last(Key::Disk(proc)),
         }
@@ -194,7 +194,7 @@ impl Causes<'_> {
             }
             ChangeReason::PreferredElection | ChangeReason::Reassignment | ChangeReason::ConfigChange => {
                 let step = self.last(Key::Step)?;
-                matches!(self.film.facts[step].told, Told::Step { verb: "command" }).then_some(step)
+                matches!(self.film.facts[step].told, Told::Step { verb: VerbKind::Command }).then_some(step)
             }
             ChangeReason::Created | ChangeReason::DirectoryAssigned => None,
         }
@@ -255,10 +255,10 @@ impl Causes<'_> {
         match told {
             Told::Step { verb } => {
                 keep(Key::Step);
-                if matches!(*verb, "cut" | "link" | "names" | "reset" | "disk") {
+                if verb.can_break_io() {
                     keep(Key::Fault);
                 }
-                if matches!(*verb, "heal" | "link" | "names" | "disk") {
+                if verb.can_repair_io() {
                     keep(Key::Healed);
                 }
             }

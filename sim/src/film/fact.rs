@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use broker_core::event::{ChangeReason, Event, FenceReason, PartitionState};
 use client::TopicPartition;
+use reports::VerbKind;
 use serde_json::{Value, json};
 
 use crate::world::{ProcEvent, SimTime};
@@ -57,7 +58,7 @@ impl Fact {
 #[allow(missing_docs, reason = "docs/film.md describes the fields")]
 pub enum Told {
     /// A step of the scenario began.
-    Step { verb: &'static str },
+    Step { verb: VerbKind },
     /// A note for the class.
     Note,
     /// A heading.

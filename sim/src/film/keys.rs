@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use client::MessageId;
 
 use super::Film;
-use crate::runner::build;
 use crate::scenario::Scenario;
 
 /// How to find the key of any message of a film.
@@ -19,11 +18,11 @@ pub(super) struct Keys<'a> {
 
 impl Film {
     pub(super) fn keys(&self, scenario: &Scenario) -> Keys<'_> {
-        let names = build::producer_names(scenario);
+        let names = scenario.producer_names();
         let place = |name: &str| names.iter().position(|producer| producer == name);
         let processes = self.processes.iter().enumerate();
         Keys {
-            producers: build::producer_keys(scenario),
+            producers: scenario.producer_keys(),
             places: processes.filter_map(|(proc, name)| Some((proc as u32, place(name)?))).collect(),
             copies: &self.copies,
         }

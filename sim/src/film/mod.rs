@@ -44,6 +44,11 @@ impl Camera {
         self.0.get_or_insert_default().keeps_bytes = bytes;
     }
 
+    #[inline]
+    pub fn is_recording(&self) -> bool {
+        self.0.is_some()
+    }
+
     /// Where to record, if it does.
     #[inline]
     pub fn reel(&mut self) -> Option<&mut Reel> {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use broker_core::event::{BatchMark, Event};
 use client::{ClientEvent, Polled, TopicPartition};
-use reports::Tone;
+use reports::{Tone, VerbKind};
 use wire::sorted::{SortedMap, SortedSet};
 
 use super::fact::{Fact, Told};
@@ -50,7 +50,7 @@ pub(crate) struct Reel {
     /// The fact to which the next line of the timeline belongs.
     open: Option<usize>,
     /// The verb of the step that is told next.
-    verb: Option<&'static str>,
+    verb: Option<VerbKind>,
 }
 
 impl Reel {
@@ -216,19 +216,18 @@ impl Reel {
     }
 
     /// A step is told next.
-    pub fn step(&mut self, verb: &'static str) {
+    pub fn step(&mut self, verb: VerbKind) {
         self.verb = Some(verb);
     }
 
     /// The timeline gets its line number `line`.
-    pub fn line(&mut self, at: crate::world::SimTime, who: &str, tone: Tone, line: usize) {
+    pub fn line(&mut self, at: crate::world::SimTime, tone: Tone, line: usize) {
         let (proc, frame, event) = self.speaks;
         let told = match tone {
-            Tone::Step => Told::Step { verb: self.verb.take().unwrap_or("expect") },
+            Tone::Step => Told::Step { verb: self.verb.take().unwrap_or(VerbKind::Expect) },
             Tone::Note => Told::Note,
             Tone::Section => Told::Section,
             Tone::Output => Told::Output,
-            _ if who == "checker" => Told::Violation { number: 0 },
             _ => match self.open.take() {
                 Some(open) => {
                     self.film.facts[open].line = Some(line);
@@ -240,6 +239,11 @@ impl Reel {
         let known = matches!(told, Told::Line { .. }).then_some((proc, frame));
         let (proc, frame) = known.unwrap_or_default();
         self.film.facts.push(Fact { frame, line: Some(line), ..Fact::new(at, proc, told) });
+    }
+
+    /// Records that the timeline entry with index `line` reports a violation.
+    pub fn violation(&mut self, at: crate::world::SimTime, line: usize) {
+        self.film.facts.push(Fact { line: Some(line), ..Fact::new(at, None, Told::Violation { number: 0 }) });
     }
 
     /// What is told from now on belongs to nobody who spoke before.

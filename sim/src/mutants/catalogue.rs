@@ -1,6 +1,6 @@
 //! Which checker must find which mutant, and a run in which it does; and which mutants no checker must find.
 
-use crate::checkers::Checker;
+use crate::checker_names::Checker;
 
 /// What is promised of a mutant.
 #[derive(Clone, Copy, Debug)]

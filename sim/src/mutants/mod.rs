@@ -5,8 +5,6 @@
 
 #[cfg(feature = "mutants")]
 pub mod catalogue;
-#[cfg(feature = "mutants")]
-pub mod hunt;
 
 use std::fmt;
 

@@ -124,8 +124,11 @@ impl Player {
         self.verb(stage.kill(proc).await, "kill")?;
         let full = self.advance(stage, limit, Clock::Events, |player, _| {
             player.scenario.topics.iter().all(|t| {
-                let states =
-                    player.observer.partitions.range((t.name.clone(), 0)..(t.name.clone(), t.partitions));
+                let states = player
+                    .observer
+                    .cluster
+                    .partitions
+                    .range((t.name.clone(), 0)..(t.name.clone(), t.partitions));
                 states.len() == t.partitions as usize
                     && states.into_iter().all(|(_, s)| s.isr.len() == s.replicas.len() && s.leader >= 0)
             })

@@ -160,24 +160,9 @@ pub fn bootstrap(scenario: &Scenario) -> Vec<Endpoint> {
     brokers.map(|n| Endpoint::new(n.name.as_str(), port(n))).collect()
 }
 
-/// The names of all producer processes, in the order of the file: what values are recognised by.
-pub fn producer_names(scenario: &Scenario) -> Vec<String> {
-    let produces = |c: &&Client| matches!(c.kind, ClientKind::Producer { .. });
-    scenario.clients.iter().filter(produces).flat_map(Client::processes).collect()
-}
-
-/// How many keys each producer's messages have, in the same order; 0: none.
-pub fn producer_keys(scenario: &Scenario) -> Vec<u64> {
-    let keys = |c: &Client| match c.kind {
-        ClientKind::Producer { keys, .. } => vec![keys; c.processes().len()],
-        _ => Vec::new(),
-    };
-    scenario.clients.iter().flat_map(keys).collect()
-}
-
-/// The same, as clients take them.
+/// Returns [`Scenario::producer_names`] in the form that clients take.
 pub fn names(scenario: &Scenario) -> Names {
-    Names::new(producer_names(scenario).iter().map(|n| Arc::from(n.as_str())).collect())
+    Names::new(scenario.producer_names().iter().map(|n| Arc::from(n.as_str())).collect())
 }
 
 /// How the next incarnation of a client's process is made; `first` are the numbers of its first message and transaction.

@@ -89,7 +89,7 @@ impl Damage {
 impl Player {
     /// Returns what does not recover by itself.
     pub fn damage(&self, look: &Look<'_>) -> Damage {
-        let partitions = &self.observer.partitions;
+        let partitions = &self.observer.cluster.partitions;
         let leaderless = partitions.iter().filter(|(key, state)| self.needs_unclean_election(key, state));
         let mut damage =
             Damage { leaderless: leaderless.map(|(key, _)| key.clone()).collect(), ..Damage::default() };
@@ -123,7 +123,7 @@ impl Player {
 
     /// Returns the partition of a coordinator's topic that stores a group or a transactional id, if the topic exists.
     pub fn coordinator_partition(&self, topic: &str, id: &str) -> Option<PartitionKey> {
-        let count = partition_count(&self.observer.partitions, topic);
+        let count = partition_count(&self.observer.cluster.partitions, topic);
         (count > 0).then(|| (topic.to_owned(), partition_for(id, count)))
     }
 
@@ -146,7 +146,7 @@ impl Player {
             true => self.observer.damage.lost_disks.get(broker).is_some_and(|joined| !joined.contains(key)),
             false => self.lost_records(key),
         };
-        self.observer.stranded.contains(key) || state.last_known_elr.iter().any(cannot_lead)
+        self.observer.cluster.stranded.contains(key) || state.last_known_elr.iter().any(cannot_lead)
     }
 
     fn exempt_findings(&self) -> impl Iterator<Item = &Finding> {

@@ -169,7 +169,7 @@ impl<'a> Eye<'a> {
     }
 
     fn holds(&mut self, player: &Player, world: &World) -> bool {
-        let version = player.observer.partitions_version;
+        let version = player.observer.cluster.partitions_version;
         if self.metadata_only && self.version.replace(version) == Some(version) {
             return self.found.is_ok();
         }
@@ -198,13 +198,14 @@ impl<'a> Eye<'a> {
     /// another leader.
     fn is_news(&mut self, player: &Player, world: &World) -> bool {
         let (now, observer) = (world.now().0, &player.observer);
-        let changes = (observer.partition_changes, observer.judge.findings.len());
+        let changes = (observer.cluster.partition_changes, observer.judge.findings.len());
         let old = self.told.is_none_or(|(known, at, enough)| {
             known != changes || now >= enough || now >= self.until && now > at
         });
         if old {
             let look = Look { player, world };
-            let ends = observer.partitions.keys().filter_map(|(topic, at)| look.leader_log(topic, *at));
+            let ends =
+                observer.cluster.partitions.keys().filter_map(|(topic, at)| look.leader_log(topic, *at));
             let records: i64 = ends.map(|(end, _)| end).sum();
             let pause = READ_AGAIN * (1 + records.unsigned_abs() / MANY);
             self.told = Some((changes, now, now + pause));
@@ -215,7 +216,7 @@ impl<'a> Eye<'a> {
 
 /// The next instant after `now` at which something may hold by itself.
 pub(super) fn next_look(clock: Clock, player: &Player, now: SimTime) -> Option<SimTime> {
-    let done = player.observer.processing.due().filter(|due| *due > now.0);
+    let done = player.observer.clients.processing.due().filter(|due| *due > now.0);
     match clock {
         Clock::Events => None,
         Clock::Processing => done.map(SimTime),

@@ -62,7 +62,7 @@ impl Player {
                 _ => {}
             }
         }
-        topics.retain(|t| self.observer.partitions.keys().any(|(known, _)| known == t));
+        topics.retain(|t| self.observer.cluster.partitions.keys().any(|(known, _)| known == t));
         topics.sort();
         topics.dedup();
         topics
@@ -175,7 +175,7 @@ impl Player {
             if world.state(proc) == ProcState::Down {
                 return true;
             }
-            let all = &player.observer.partitions;
+            let all = &player.observer.cluster.partitions;
             let mut keys = all.range(from.clone()..).chain(all.range(..from.clone())).map(|(at, _)| at);
             let unread = keys.find(|at| player.is_unread(world, &topics, at));
             unread.inspect(|at| from.clone_from(at)).is_none()
@@ -207,7 +207,8 @@ impl Player {
     pub(super) fn hanging(&self, world: &world::World) -> Hanging {
         let mut hanging = Hanging::default();
         let topic = TRANSACTION_TOPIC;
-        let count = self.observer.partitions.keys().filter(|(known, _)| known == topic).count() as i32;
+        let count =
+            self.observer.cluster.partitions.keys().filter(|(known, _)| known == topic).count() as i32;
         let brokers = self.scenario.cluster.nodes.iter().filter_map(|def| world.node(world.proc(&def.name)?));
         let coordinators: Vec<_> = brokers.filter_map(|node| node.transactions()).collect();
         if (0..count).any(|partition| !coordinators.iter().any(|c| c.coordinates(partition))) {
@@ -216,7 +217,7 @@ impl Player {
         coordinators.iter().flat_map(|c| c.unfinished()).for_each(|producer| hanging.unfinished(producer));
         let look = Look { player: self, world };
         for (topic, partition) in
-            self.observer.partitions.keys().filter(|(topic, _)| !topic.starts_with("__"))
+            self.observer.cluster.partitions.keys().filter(|(topic, _)| !topic.starts_with("__"))
         {
             for (since, producer) in look.open_since(topic, *partition) {
                 hanging.open((topic.clone(), *partition), producer, since);
@@ -233,7 +234,8 @@ impl Player {
             look.open_transactions(topic, *partition).unwrap_or(false)
                 && evaluate::View::leader_log(&look, topic, *partition).is_some_and(|(_, high)| read < high)
         };
-        let short: Vec<(String, i32)> = self.observer.partitions.keys().filter(is_short).cloned().collect();
+        let short: Vec<(String, i32)> =
+            self.observer.cluster.partitions.keys().filter(is_short).cloned().collect();
         for (topic, partition) in short {
             self.observer.finally_cut_short(&topic, partition);
         }
@@ -241,7 +243,13 @@ impl Player {
 
     /// Partitions that have a running leader and were not read to their end. What nobody leads cannot be read.
     fn unread(&self, world: &world::World, topics: &[String]) -> Vec<(String, i32)> {
-        self.observer.partitions.keys().filter(|at| self.is_unread(world, topics, at)).cloned().collect()
+        self.observer
+            .cluster
+            .partitions
+            .keys()
+            .filter(|at| self.is_unread(world, topics, at))
+            .cloned()
+            .collect()
     }
 
     fn is_unread(&self, world: &world::World, topics: &[String], (topic, partition): &(String, i32)) -> bool {

@@ -7,10 +7,10 @@ use std::sync::Arc;
 
 use broker_core::coordinator::group::GroupView;
 use broker_core::coordinator::{GROUP_TOPIC, partition_for};
-use broker_core::event::{Event, PartitionState, TopicPartition};
+use broker_core::event::{Event, PartitionState, SESSION_EXPIRED, TopicPartition};
 use client::ClientEvent;
 use client::consumer::Consumer;
-use client::event::TransactionEnd;
+use client::event::{REBOOTSTRAPPING, TransactionEnd};
 use wire::sorted::{SortedMap, SortedSet};
 
 use crate::scenario::{Client, ClientKind, Scenario};
@@ -157,7 +157,7 @@ impl GroupHistory {
                 if group.consumer_protocol.remove(member) && group.consumer_protocol.is_empty() {
                     group.downgrade = Downgrade::LastMemberLeft;
                 }
-                if &**why == "session expired" {
+                if &**why == SESSION_EXPIRED {
                     (group.expired, group.timed_out_at) = (group.expired + 1, Some(at));
                 }
             }
@@ -210,7 +210,7 @@ impl GroupHistory {
                     group.leader_returned = Some((*generation, counts));
                 }
             }
-            ClientEvent::Warning { text } if text == "Rebootstrapping" && member.leads && member.has_rack => {
+            ClientEvent::Warning { text } if text == REBOOTSTRAPPING && member.leads && member.has_rack => {
                 group.leader_rebootstrapped_at = Some(at);
             }
             ClientEvent::OffsetsCommitted { offsets, .. }

@@ -97,7 +97,7 @@ impl Player {
     /// A run that passes though the cluster has not come to rest says why.
     fn tell_damage(&mut self, world: &World) {
         for at in self.damaged(&Look { player: self, world }) {
-            let why = match self.observer.stranded.contains(&at) {
+            let why = match self.observer.cluster.stranded.contains(&at) {
                 true => {
                     "min.insync.replicas was set while it had no leader, so only an unclean election gives it one"
                 }
@@ -244,7 +244,7 @@ fn member(look: &Look<'_>, id: i32, topic: &str, partition: i32) -> Member {
 /// The topics of clients first: theirs is the better story.
 fn partitions(look: &Look<'_>, limit: usize, found: &mut Vec<Reason>) {
     for internal in [false, true] {
-        let all = look.player.observer.partitions.iter();
+        let all = look.player.observer.cluster.partitions.iter();
         for ((topic, number), state) in all.filter(|((topic, _), _)| topic.starts_with("__") == internal) {
             if state.leader >= 0 && state.isr.len() == state.replicas.len() {
                 continue;
@@ -306,7 +306,7 @@ fn no_leader(name: &str, state: &PartitionState, who: &dyn Fn(i32) -> Member) ->
 }
 
 fn transactions(look: &Look<'_>, limit: usize, found: &mut Vec<Reason>) {
-    let all = look.player.observer.partitions.keys();
+    let all = look.player.observer.cluster.partitions.keys();
     for (topic, partition) in all.filter(|(topic, _)| !topic.starts_with("__")) {
         for (since, producer) in look.open_since(topic, *partition) {
             let text = format!(

@@ -38,8 +38,8 @@ use std::sync::Arc;
 use reports::{ClientReport, GroupReport, PartitionReport, RunReport, StepReport, ViolationReport};
 
 use crate::checkers::judge::Finding;
-use crate::explain::record::Recording;
 use crate::film::Film;
+use crate::runner::observer::recording::Recording;
 use crate::scenario::{ClientKind, Scenario};
 use crate::world::{self, DigestTrail, Runtime, SimTime, World};
 use evaluate::View;
@@ -84,6 +84,8 @@ pub struct Outcome {
     pub trace: Vec<String>,
     /// The clients' history as EDN, if that was asked for.
     pub edn: Option<String>,
+    /// When each send was acknowledged, in seconds. Empty unless the history was kept.
+    pub ack_seconds: Vec<f64>,
     /// The recording, if that was asked for.
     pub film: Option<Film>,
     /// What the checkers found, as they told it.
@@ -182,8 +184,9 @@ fn run_player<S: Script>(
     let report = report(scenario, options, &world, &player, ended, &trail, taken());
     let findings = player.observer.judge.findings.clone();
     let film = player.observer.develop(&mut world);
+    let ack_seconds = player.observer.ack_seconds();
     let edn = player.observer.take_history();
-    Ok((Outcome { report, trail, trace, edn, film, findings, waits, is_silent }, script))
+    Ok((Outcome { report, trail, trace, edn, ack_seconds, film, findings, waits, is_silent }, script))
 }
 
 /// A run without any checker: what a benchmark compares with.
@@ -377,7 +380,7 @@ fn report(
         clients: clients(scenario, player),
         groups: groups(scenario, &view::Look { player, world }),
         options: effective_options(scenario),
-        timeline: player.observer.timeline.clone(),
+        timeline: player.observer.timeline.entries.clone(),
         partitions: partitions(world, player),
         coverage: player.observer.coverage.report(&scenario.sometimes),
         warnings: scenario.warnings.iter().chain(&player.not_kept).cloned().collect(),
@@ -466,7 +469,7 @@ pub fn groups(scenario: &Scenario, look: &dyn View) -> BTreeMap<String, GroupRep
 
 fn partitions(world: &World, player: &Player) -> Vec<PartitionReport> {
     let look = view::Look { player, world };
-    let all = player.observer.partitions.iter().filter(|((topic, _), _)| !topic.starts_with("__"));
+    let all = player.observer.cluster.partitions.iter().filter(|((topic, _), _)| !topic.starts_with("__"));
     all.map(|((topic, partition), state)| {
         let log = look.leader_log(topic, *partition);
         PartitionReport {

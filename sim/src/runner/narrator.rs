@@ -233,7 +233,8 @@ pub fn ids(all: &[i32]) -> String {
 /// A line of the timeline for a client's event.
 pub fn client_event(event: &ClientEvent) -> Option<(String, Tone)> {
     match event {
-        ClientEvent::ConsumerFailed { error, message } | ClientEvent::ProducerFailed { error, message } => {
+        ClientEvent::ConsumerFailed { error, message }
+        | ClientEvent::ProducerFailed { error, message, .. } => {
             Some((format!("failed: {error}: {message}"), Tone::Bad))
         }
         ClientEvent::PositionReset { partition, from: Some(from), to, reason } => {

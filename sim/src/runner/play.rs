@@ -175,8 +175,8 @@ impl Player {
                 stage.run_quietly(limit, look)?;
                 let happened = self.observer.observe(stage.world_mut());
                 // Until the next glance, only work of consumers and news of settings move the next look.
-                let is_busy =
-                    self.observer.processing.due().is_some() || self.observer.judge.is_asking_around();
+                let is_busy = self.observer.clients.processing.due().is_some()
+                    || self.observer.judge.is_asking_around();
                 if is_busy || alone.is_some() || stage.world().must_look(limit, look) {
                     break happened;
                 }
@@ -206,7 +206,7 @@ impl Player {
             return now;
         }
         let glance = SimTime((now.0 / GLANCE + 1) * GLANCE);
-        let done = self.observer.processing.due().map_or(SimTime::END, SimTime);
+        let done = self.observer.clients.processing.due().map_or(SimTime::END, SimTime);
         let over = SimTime(self.observer.origin.0.saturating_add(self.scenario.limit.0).saturating_add(1));
         glance.min(done).min(over)
     }
@@ -290,7 +290,7 @@ impl Player {
         }
         let report = StepReport {
             index: step.index,
-            verb: step.verb.word().to_owned(),
+            verb: step.verb.kind(),
             line: step.line,
             note: step.note.clone(),
             section: step.section.clone(),
@@ -345,7 +345,7 @@ impl Player {
         let rest = self.plan[self.next..].iter();
         rest.map(|p| StepReport {
             index: p.step.index,
-            verb: p.step.verb.word().to_owned(),
+            verb: p.step.verb.kind(),
             line: p.step.line,
             ..StepReport::default()
         })
@@ -359,7 +359,7 @@ impl Player {
     /// A step's line in the timeline, and its note.
     pub fn tell_step_at(&mut self, at: SimTime, step: &Step, text: String) {
         if let Some(reel) = self.observer.camera.reel() {
-            reel.step(step.verb.word());
+            reel.step(step.verb.kind());
         }
         let who = if self.in_chaos { "chaos".to_owned() } else { format!("step {}", self.label) };
         self.observer.tell(at, &who, text, Tone::Step);

@@ -90,7 +90,7 @@ impl Player {
 
     /// Says so if a topic does not exist, or a partition of it.
     fn absent(&self, topic: &str, partition: Option<i32>) -> Option<String> {
-        let count = self.observer.partitions.keys().filter(|(known, _)| known == topic).count();
+        let count = self.observer.cluster.partitions.keys().filter(|(known, _)| known == topic).count();
         match partition {
             _ if count == 0 => Some(format!("topic {topic} does not exist")),
             Some(number) if number as usize >= count => {

@@ -40,6 +40,8 @@ pub struct ClientStats {
     pub killed: bool,
     /// Why it ended by an error, if it did.
     pub ended: Option<String>,
+    /// True if that error is an `IllegalStateException`: the program called its library out of order.
+    pub ended_in_illegal_state: bool,
     acks: Series,
     reads: Series,
     latencies: Latencies,
@@ -63,6 +65,7 @@ impl Default for ClientStats {
             started: false,
             killed: false,
             ended: None,
+            ended_in_illegal_state: false,
             acks: Series::default(),
             reads: Series::default(),
             latencies: Latencies::new(),
@@ -71,6 +74,11 @@ impl Default for ClientStats {
 }
 
 impl ClientStats {
+    /// Records that the client ended with an error.
+    pub(super) fn end(&mut self, message: &str, illegal_state: bool) {
+        (self.ended, self.ended_in_illegal_state) = (Some(message.to_owned()), illegal_state);
+    }
+
     /// `count` records were acknowledged at `at` (nanoseconds).
     #[inline]
     pub fn ack(&mut self, at: u64, count: u64) {

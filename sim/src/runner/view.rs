@@ -24,7 +24,7 @@ pub struct Look<'a> {
 impl Look<'_> {
     /// The replica of a partition on a broker that runs.
     fn replica(&self, broker: i32, topic: &str, partition: i32) -> Option<(u32, ReplicaView<'_>)> {
-        let proc = *self.player.observer.nodes.get(&broker)?;
+        let proc = *self.player.observer.cluster.nodes.get(&broker)?;
         let replica = self.world.node(proc)?.replicas()?.partition(topic, partition)?;
         Some((self.world.host_of(proc), replica))
     }
@@ -36,7 +36,7 @@ impl Look<'_> {
 
     /// Returns the log of a partition's leader, if that broker runs.
     pub(crate) fn log(&self, topic: &str, partition: i32) -> Option<&broker_core::log::Log> {
-        let leader = self.player.observer.partitions.get(&(topic.to_owned(), partition))?.leader;
+        let leader = self.player.observer.cluster.partitions.get(&(topic.to_owned(), partition))?.leader;
         self.replica(leader, topic, partition)?.1.log
     }
 
@@ -54,21 +54,21 @@ impl Look<'_> {
 
     /// Whether a transaction is open in a partition; `None` if it has no running leader.
     pub fn open_transactions(&self, topic: &str, partition: i32) -> Option<bool> {
-        let leader = self.player.observer.partitions.get(&(topic.to_owned(), partition))?.leader;
+        let leader = self.player.observer.cluster.partitions.get(&(topic.to_owned(), partition))?.leader;
         let (_, replica) = self.replica(leader, topic, partition)?;
         Some(replica.log?.last_stable_offset() < replica.high_watermark)
     }
 
     /// The transactions that are open in a partition's log: first offset and producer. None without a running leader.
     pub fn open_since(&self, topic: &str, partition: i32) -> Vec<(i64, i64)> {
-        let state = self.player.observer.partitions.get(&(topic.to_owned(), partition));
+        let state = self.player.observer.cluster.partitions.get(&(topic.to_owned(), partition));
         let log = state.and_then(|state| self.replica(state.leader, topic, partition)?.1.log);
         log.map_or_else(Vec::new, |log| log.open_transactions().collect())
     }
 
     /// What the log of a partition's leader holds, if it runs.
     pub fn content(&self, topic: &str, partition: i32) -> Option<Content> {
-        let leader = self.player.observer.partitions.get(&(topic.to_owned(), partition))?.leader;
+        let leader = self.player.observer.cluster.partitions.get(&(topic.to_owned(), partition))?.leader;
         let log = self.replica(leader, topic, partition)?.1.log?;
         let open = log.open_transactions().map(|(since, _)| since).min();
         let bytes = self.log_bytes(leader, topic, partition)?;
@@ -101,17 +101,17 @@ impl View for Look<'_> {
     }
 
     fn partition(&self, topic: &str, partition: i32) -> Option<PartitionState> {
-        self.player.observer.partitions.get(&(topic.to_owned(), partition)).cloned()
+        self.player.observer.cluster.partitions.get(&(topic.to_owned(), partition)).cloned()
     }
 
     fn leader_log(&self, topic: &str, partition: i32) -> Option<(i64, i64)> {
-        let leader = self.player.observer.partitions.get(&(topic.to_owned(), partition))?.leader;
+        let leader = self.player.observer.cluster.partitions.get(&(topic.to_owned(), partition))?.leader;
         let (_, replica) = self.replica(leader, topic, partition)?;
         Some((replica.log?.log_end_offset(), replica.high_watermark))
     }
 
     fn same_log(&self, topic: &str, partition: i32) -> Option<bool> {
-        let state = self.player.observer.partitions.get(&(topic.to_owned(), partition))?;
+        let state = self.player.observer.cluster.partitions.get(&(topic.to_owned(), partition))?;
         let mut all = state.isr.iter().map(|broker| self.log_bytes(*broker, topic, partition));
         let first = all.next()??;
         for other in all {
@@ -243,7 +243,7 @@ impl View for Look<'_> {
 impl Look<'_> {
     /// A group as the broker knows it that coordinates it in the highest epoch.
     pub(crate) fn coordinated(&self, group: &str) -> Option<GroupView> {
-        let nodes = self.player.observer.nodes.values().filter_map(|proc| self.world.node(*proc));
+        let nodes = self.player.observer.cluster.nodes.values().filter_map(|proc| self.world.node(*proc));
         nodes.filter_map(|node| node.group(group)).max_by_key(|(epoch, _)| *epoch).map(|(_, view)| view)
     }
 
@@ -267,7 +267,7 @@ impl Look<'_> {
         if wanted(ExpectField::Lag) {
             group.lag = self.lag(name, &known.committed);
         }
-        if let Some(done) = self.player.observer.processing.of_group(name) {
+        if let Some(done) = self.player.observer.clients.processing.of_group(name) {
             (group.processed, group.reprocessed) = (done.records, done.again);
         }
         Ok(group)
@@ -277,7 +277,7 @@ impl Look<'_> {
     /// deleted. What somebody deleted, and what was compacted or aborted, nobody should have.
     fn missed_of(&self, group: &str, at: &TopicPartition, end: i64) -> Option<u64> {
         let observer = &self.player.observer;
-        let done = observer.processing.of_group(group).zip(observer.place(&at.topic, at.partition));
+        let done = observer.clients.processing.of_group(group).zip(observer.place(&at.topic, at.partition));
         let processed = |offset: i64| done.is_some_and(|(done, place)| done.has(place, offset));
         if done.is_some_and(|(done, place)| done.has_all(place, end)) {
             return Some(0);
@@ -308,7 +308,12 @@ impl Look<'_> {
 
     /// The partitions of a topic, as the controller has committed them.
     fn states(&self, topic: &str) -> impl Iterator<Item = (i32, &PartitionState)> {
-        let all = self.player.observer.partitions.range((topic.to_owned(), 0)..=(topic.to_owned(), i32::MAX));
+        let all = self
+            .player
+            .observer
+            .cluster
+            .partitions
+            .range((topic.to_owned(), 0)..=(topic.to_owned(), i32::MAX));
         all.map(|((_, partition), state)| (*partition, state))
     }
 

@@ -65,7 +65,7 @@ impl Player {
             }
             Who::CoordinatorOf(id) => {
                 let topic = if self.is_transactional_id(id) { TRANSACTION_TOPIC } else { GROUP_TOPIC };
-                let partitions = self.observer.partitions.keys().filter(|(t, _)| t == topic).count();
+                let partitions = self.observer.cluster.partitions.keys().filter(|(t, _)| t == topic).count();
                 if partitions == 0 {
                     return Err(format!("{id} has no coordinator: there is no {topic} yet"));
                 }
@@ -92,6 +92,7 @@ impl Player {
 
     fn partition(&self, topic: &str, partition: i32) -> Result<&broker_core::event::PartitionState, String> {
         self.observer
+            .cluster
             .partitions
             .get(&(topic.to_owned(), partition))
             .ok_or_else(|| format!("there is no partition {topic}-{partition}"))

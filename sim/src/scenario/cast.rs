@@ -181,6 +181,21 @@ impl Client {
 }
 
 impl Scenario {
+    /// The names of all producer processes, in the order of the file: what values are recognised by.
+    pub fn producer_names(&self) -> Vec<String> {
+        let produces = |c: &&Client| matches!(c.kind, ClientKind::Producer { .. });
+        self.clients.iter().filter(produces).flat_map(Client::processes).collect()
+    }
+
+    /// How many keys each producer's messages have, in the same order; 0: none.
+    pub fn producer_keys(&self) -> Vec<u64> {
+        let keys = |c: &Client| match c.kind {
+            ClientKind::Producer { keys, .. } => vec![keys; c.processes().len()],
+            _ => Vec::new(),
+        };
+        self.clients.iter().flat_map(keys).collect()
+    }
+
     /// The topics that the clients of a group read.
     pub fn topics_of_group(&self, group: &str) -> SortedSet<String> {
         let mut topics = SortedSet::new();

@@ -1,7 +1,7 @@
 //! The end of a scenario: what is done after the last step, and what must hold then.
 
 use super::names::Names;
-use super::shape::{Object, Shape, opt, req};
+use super::shape::{Object, ObjectId, Shape, opt, req};
 use super::tree::{Kind, Tree};
 use super::verbs::expect::{self, EXPECT_SHAPE};
 use super::{Duration, Expect, read};
@@ -42,6 +42,7 @@ const VIOLATION: Shape = Shape::Either(
     &[
         Shape::Text,
         Shape::Object(&Object {
+            id: ObjectId::Violation,
             name: "a violation",
             doc: "A violation that a checker found. With topic, only on that topic.",
             fields: &[
@@ -54,6 +55,7 @@ const VIOLATION: Shape = Shape::Either(
 );
 
 pub(super) const FINALLY: Shape = Shape::Object(&Object {
+    id: ObjectId::Finally,
     name: "the end",
     doc: "What happens after the last step, and what must hold then.",
     fields: &[
@@ -63,6 +65,7 @@ pub(super) const FINALLY: Shape = Shape::Object(&Object {
                 &[
                     Shape::List(&VIOLATION),
                     Shape::Object(&Object {
+                        id: ObjectId::Violations,
                         name: "violations",
                         doc: "Violations that must be found, and violations that must not.",
                         fields: &[

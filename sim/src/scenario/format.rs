@@ -4,7 +4,7 @@ use serde_json::{Map, Value, json};
 
 use super::Attack;
 use super::end::FINALLY;
-use super::shape::{Field, Object, Shape, opt, req};
+use super::shape::{Field, Object, ObjectId, Shape, opt, req};
 use super::step::STEP;
 use super::values::TAIL;
 
@@ -14,6 +14,7 @@ const IDS: Shape = Shape::List(&Shape::Int(0, 1_000_000));
 
 /// A scenario file.
 pub const SCENARIO: Shape = Shape::Object(&Object {
+    id: ObjectId::Scenario,
     name: "a scenario",
     doc: "A cluster, its topics and clients, and what happens to them.",
     fields: &[
@@ -45,6 +46,7 @@ pub const SCENARIO: Shape = Shape::Object(&Object {
 });
 
 const CLUSTER: Shape = Shape::Object(&Object {
+    id: ObjectId::Cluster,
     name: "a cluster",
     doc: "With a count, brokers get the ids 1, 2, … and controllers 101, 102, …",
     fields: &[
@@ -76,6 +78,7 @@ const CLUSTER: Shape = Shape::Object(&Object {
 });
 
 const NODE: Shape = Shape::Object(&Object {
+    id: ObjectId::Node,
     name: "a node",
     doc: "A broker or controller.",
     fields: &[
@@ -90,6 +93,7 @@ const NODE: Shape = Shape::Object(&Object {
 });
 
 const NETWORK: Shape = Shape::Object(&Object {
+    id: ObjectId::Network,
     name: "a network",
     doc: "These settings apply to every link, in each direction.",
     fields: &[
@@ -102,6 +106,7 @@ const NETWORK: Shape = Shape::Object(&Object {
 });
 
 const HOST: Shape = Shape::Object(&Object {
+    id: ObjectId::Host,
     name: "a host",
     doc: "How long work takes.",
     fields: &[
@@ -117,6 +122,7 @@ const HOST: Shape = Shape::Object(&Object {
 });
 
 const TOPIC: Shape = Shape::Object(&Object {
+    id: ObjectId::Topic,
     name: "a topic",
     doc: "A topic has either partitions and replication_factor, or assignment.",
     fields: &[
@@ -142,6 +148,7 @@ const TOPIC: Shape = Shape::Object(&Object {
 });
 
 const CLIENT: Shape = Shape::Object(&Object {
+    id: ObjectId::Client,
     name: "a client",
     doc: "A client has exactly one of these kinds.",
     fields: &[
@@ -157,9 +164,9 @@ const CLIENT: Shape = Shape::Object(&Object {
 pub const CLIENT_KINDS: [&str; 5] = ["producer", "consumer", "transactional", "admin", "hostile"];
 
 /// Keys that people look for where they mean nothing: the object, the key, and why it is not there.
-pub const ELSEWHERE: [(&str, &str, &str); 2] = [
-    ("a producer", "rack", "Kafka's producers have no rack: client.rack is a setting of consumers"),
-    ("an admin client", "rack", "Kafka's tools have no rack: client.rack is a setting of consumers"),
+pub const ELSEWHERE: [(ObjectId, &str, &str); 2] = [
+    (ObjectId::Producer, "rack", "Kafka's producers have no rack: client.rack is a setting of consumers"),
+    (ObjectId::AdminClient, "rack", "Kafka's tools have no rack: client.rack is a setting of consumers"),
 ];
 
 const COMMON: [Field; 4] = [
@@ -178,6 +185,7 @@ const COMMON: [Field; 4] = [
 ];
 
 const PRODUCER: Shape = Shape::Object(&Object {
+    id: ObjectId::Producer,
     name: "a producer",
     doc: "Sends the values NAME-0, NAME-1, … at regular intervals, padded to size.",
     fields: &[
@@ -202,6 +210,7 @@ const PRODUCER: Shape = Shape::Object(&Object {
 });
 
 const CONSUMER: Shape = Shape::Object(&Object {
+    id: ObjectId::Consumer,
     name: "a consumer",
     doc: "A consumer has either topics and group, or partitions.",
     fields: &[
@@ -240,6 +249,7 @@ const CONSUMER: Shape = Shape::Object(&Object {
 });
 
 const TRANSACTIONAL: Shape = Shape::Object(&Object {
+    id: ObjectId::TransactionalClient,
     name: "a transactional client",
     doc: "It has a producer and a consumer. Each setting in config goes to the one that has it, or to \
           both.",
@@ -258,6 +268,7 @@ const TRANSACTIONAL: Shape = Shape::Object(&Object {
 });
 
 const ADMIN: Shape = Shape::Object(&Object {
+    id: ObjectId::AdminClient,
     name: "an admin client",
     doc: "Runs a command repeatedly.",
     fields: &[
@@ -270,6 +281,7 @@ const ADMIN: Shape = Shape::Object(&Object {
 });
 
 const HOSTILE: Shape = Shape::Object(&Object {
+    id: ObjectId::HostileClient,
     name: "a hostile client",
     doc: "Sends damaged, huge, outdated and meaningless frames, drawn from the seed.",
     fields: &[
@@ -298,6 +310,7 @@ const HOSTILE: Shape = Shape::Object(&Object {
 });
 
 const VARIANT: Shape = Shape::Object(&Object {
+    id: ObjectId::Variant,
     name: "a variant",
     doc: "The same scenario with one thing changed.",
     fields: &[

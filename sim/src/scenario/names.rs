@@ -7,7 +7,7 @@ use wire::sorted::SortedSet;
 use super::build::topic_name;
 use super::nearest::{nearest, suggestion};
 use super::read;
-use super::shape::{Object, Shape, opt};
+use super::shape::{Object, ObjectId, Shape, opt};
 use super::tree::Tree;
 use super::values::partition_of;
 use super::{Client, Cluster, Topic};
@@ -44,6 +44,7 @@ impl std::fmt::Display for Who {
 }
 
 const REF: Object = Object {
+    id: ObjectId::NodeReference,
     name: "a node reference",
     doc: "Stands for the node that has this role when the step begins.",
     fields: &[

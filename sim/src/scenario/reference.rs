@@ -28,7 +28,7 @@ fn collect(shape: &Shape, objects: &mut Vec<&'static Object>) {
     match shape {
         Shape::List(inner) | Shape::Pair(inner) | Shape::Map(inner) => collect(inner, objects),
         Shape::Either(shapes, _) => shapes.iter().for_each(|shape| collect(shape, objects)),
-        Shape::Object(object) if objects.iter().all(|known| known.name != object.name) => {
+        Shape::Object(object) if objects.iter().all(|known| known.id != object.id) => {
             objects.push(object);
             object.fields.iter().for_each(|field| collect(&field.shape, objects));
         }

@@ -55,12 +55,56 @@ pub enum Shape {
 
 /// An object with known keys.
 pub struct Object {
+    pub id: ObjectId,
     /// Its name in the schema and in messages: "a step".
     pub name: &'static str,
     /// What it is, for the schema.
     pub doc: &'static str,
     /// Its keys.
     pub fields: &'static [Field],
+}
+
+/// Identifies an [`Object`] in code, so that its name can be reworded without changing any behaviour.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ObjectId {
+    AdminClient,
+    Bounds,
+    Chaos,
+    ChaosKeep,
+    Client,
+    ClockChange,
+    Cluster,
+    Consumer,
+    Cut,
+    DiskFault,
+    Expectation,
+    FaultWeights,
+    Finally,
+    HasLacks,
+    Host,
+    HostileClient,
+    Latencies,
+    LatencyTail,
+    Link,
+    NamesFault,
+    Negation,
+    Network,
+    Node,
+    NodeReference,
+    Producer,
+    Rate,
+    Repeat,
+    Reset,
+    Restore,
+    Scenario,
+    Snapshot,
+    Step,
+    TimeBounds,
+    Topic,
+    TransactionalClient,
+    Variant,
+    Violation,
+    Violations,
 }
 
 /// A key of an object.
@@ -241,14 +285,14 @@ impl Object {
                 Some(field) => field.shape.check(&entry.value)?,
                 None => {
                     let known: Vec<&str> = self.fields.iter().map(|f| f.name).collect();
-                    let kind = if self.name == "a step" { "verb or key" } else { "key" };
+                    let kind = if self.id == ObjectId::Step { "verb or key" } else { "key" };
                     let problem = Problem::new(
                         entry.key_span.clone(),
                         format!("unknown {kind} \"{}\" in {}", entry.key, self.name),
                     );
                     let elsewhere = ELSEWHERE
                         .iter()
-                        .find(|(object, key, _)| (*object, *key) == (self.name, entry.key.as_str()));
+                        .find(|(object, key, _)| (*object, *key) == (self.id, entry.key.as_str()));
                     let help = match elsewhere {
                         Some((_, _, why)) => Some((*why).to_owned()),
                         None => suggestion(&entry.key, &known),

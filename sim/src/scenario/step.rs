@@ -6,7 +6,7 @@ use super::Scenario;
 use super::names::Names;
 use super::nearest::suggestion;
 use super::read;
-use super::shape::{Field, Object, Shape, opt};
+use super::shape::{Field, Object, ObjectId, Shape, opt};
 use super::tree::{self, Entry, Kind, Tree};
 use super::values::texts_of;
 use super::verbs::{Form, VERB_KEYS, VERBS, Verb, Written, keys};
@@ -35,6 +35,7 @@ pub struct Step {
 
 /// The shape of a step.
 pub(super) static STEP: Shape = Shape::Object(&Object {
+    id: ObjectId::Step,
     name: "a step",
     doc: "A step has exactly one verb (wait to repeat), and keys that go with it.",
     fields: &KEYS,

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use super::build::topic_name;
 use super::read;
-use super::shape::{Object, Shape, req};
+use super::shape::{Object, ObjectId, Shape, req};
 use super::tree::{Kind, Tree};
 use super::{Direction, LinkSettings};
 use crate::problem::Problem;
@@ -47,6 +47,7 @@ pub(super) fn partition_of(text: &str, span: &Range<usize>) -> Result<(String, i
 }
 
 pub(super) const TAIL: Shape = Shape::Object(&Object {
+    id: ObjectId::LatencyTail,
     name: "a tail of latencies",
     doc: "Another latency for a share of the messages.",
     fields: &[

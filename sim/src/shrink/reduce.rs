@@ -11,7 +11,7 @@ use super::fixed_steps::{FixedSteps, span};
 use super::goal::{Goal, Tried};
 use super::parts;
 use crate::runner::{self, RunOptions};
-use crate::scenario::{self, Duration};
+use crate::scenario::{self, Duration, VerbKind};
 use crate::sweep::pool::interrupted;
 
 /// How much may be spent.
@@ -407,9 +407,9 @@ fn names_disjoint(known: &BTreeSet<String>, step: &Value) -> bool {
 
 /// One step for two with the same verb on nodes, if nothing else is different.
 fn joined(first: &Value, second: &Value) -> Option<Value> {
-    const VERBS: [&str; 6] = ["kill", "start", "stop", "pause", "resume", "power_off"];
     let (a, b) = (first.as_object()?, second.as_object()?);
-    let verb = VERBS.into_iter().find(|verb| a.contains_key(*verb) && b.contains_key(*verb))?;
+    let mut verbs = VerbKind::ALL.iter().filter(|verb| verb.takes_processes()).map(|verb| verb.word());
+    let verb = verbs.find(|verb| a.contains_key(*verb) && b.contains_key(*verb))?;
     let others = |map: &serde_json::Map<String, Value>| {
         map.iter().filter(|(key, _)| *key != verb).map(|(k, v)| (k.clone(), v.clone())).collect::<Vec<_>>()
     };

@@ -97,6 +97,13 @@ pub enum ProcEvent {
     },
 }
 
+impl ProcEvent {
+    /// Returns true if a client's process that was running is gone after this event.
+    pub fn ends_client(&self) -> bool {
+        matches!(self, ProcEvent::Killed | ProcEvent::Exited { .. } | ProcEvent::PowerLost { .. })
+    }
+}
+
 impl fmt::Display for ProcEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -10,9 +10,9 @@ mod unrelated;
 use std::sync::Mutex;
 
 use reports::{Verdict, ViolationReport};
+use sim::hunt;
 use sim::mutants::Mutant;
 use sim::mutants::catalogue::{CATALOGUE, Entry, UNPROVEN};
-use sim::mutants::hunt;
 use sim::runner::{self, RunOptions};
 use sim::scenario::Scenario;
 use unrelated::ProvingRun;

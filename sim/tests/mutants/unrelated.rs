@@ -7,8 +7,8 @@ use std::path::PathBuf;
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
 use serde_json::{Value, json};
+use sim::hunt;
 use sim::mutants::catalogue::Entry;
-use sim::mutants::hunt;
 use sim::runner::play::Player;
 use sim::runner::script::Script;
 use sim::runner::{self, RunOptions, chaos};
@@ -32,7 +32,7 @@ struct Assignment(BTreeMap<String, Vec<Vec<i32>>>);
 
 impl Script for Assignment {
     fn after_run(&mut self, player: &Player, _: &World) {
-        for ((topic, _), state) in player.observer.partitions.iter() {
+        for ((topic, _), state) in player.observer.cluster.partitions.iter() {
             self.0.entry(topic.clone()).or_default().push(state.replicas.clone());
         }
     }

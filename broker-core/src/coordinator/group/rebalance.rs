@@ -21,7 +21,7 @@ use wire::{ErrorCode, Uuid};
 use super::answers::{change, respond_join_error, respond_joined, respond_sync, tell_assignments, tell_left};
 use super::classic::{Classic, InitialDelay, Member, State};
 use super::{Cx, Later};
-use crate::event::Event;
+use crate::event::{Event, SESSION_EXPIRED};
 use crate::net::RequestToken;
 
 /// The version of GroupMetadataValue that Kafka 4.3 writes.
@@ -640,7 +640,7 @@ pub(super) fn expire(cx: &mut Cx<'_, '_>, group: &mut Classic, now: Instant) {
         .map(|m| m.id.clone())
         .collect();
     for id in expired {
-        left |= leave_one(cx, group, &id, None, "session expired").is_none();
+        left |= leave_one(cx, group, &id, None, SESSION_EXPIRED).is_none();
     }
     if left {
         after_leaving(cx, group);

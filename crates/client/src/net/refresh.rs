@@ -13,7 +13,7 @@ use wire::{ApiKey, Rope};
 use super::node::{InFlight, Kind, State};
 use super::{CONTROLLERS, Choice, NetworkClient};
 use crate::backoff::below;
-use crate::event::ClientEvent;
+use crate::event::{ClientEvent, REBOOTSTRAPPING};
 use crate::io::{Output, Outputs};
 
 /// What is told of controllers, as the cache takes it of brokers.
@@ -136,7 +136,7 @@ impl<C> NetworkClient<C> {
         if self.metadata.is_bootstrap() {
             return self.metadata.give_up_trying();
         }
-        out.event(|| ClientEvent::Warning { text: "Rebootstrapping".into() });
+        out.event(|| ClientEvent::Warning { text: REBOOTSTRAPPING.into() });
         self.metadata.begin_again();
         self.take_nodes();
     }

@@ -506,6 +506,7 @@ impl TransactionalClient {
         out.event(|| ClientEvent::ProducerFailed {
             error: error.code.name(),
             message: error.message.clone(),
+            illegal_state: error.is_illegal_state(),
         });
         self.finish(1, out);
         false

@@ -48,7 +48,7 @@ pub fn everything(lab: &Lab) -> Vec<Value> {
 
 fn topics(lab: &Lab, only: Option<&str>) -> Vec<Value> {
     let Some(look) = lab.look() else { return Vec::new() };
-    let known = look.player.observer.partitions.keys().map(|(topic, _)| topic.as_str());
+    let known = look.player.observer.cluster.partitions.keys().map(|(topic, _)| topic.as_str());
     let mut names: Vec<&str> =
         known.filter(|topic| !topic.starts_with("__") && only.is_none_or(|only| only == *topic)).collect();
     names.dedup();

@@ -327,7 +327,7 @@ impl Lab {
 
     /// What happened, in Kafka's words.
     pub fn timeline(&self) -> &[TimelineEntry] {
-        self.place().map_or(&[], |(_, player)| &player.observer.timeline)
+        self.place().map_or(&[], |(_, player)| &player.observer.timeline.entries)
     }
 
     /// A look at the cluster as expectations have it.

@@ -28,7 +28,7 @@ pub fn status(lab: &Lab) -> String {
     text.push('\n');
     let Some(look) = lab.look() else { return text };
     let partitions: Vec<_> =
-        look.player.observer.partitions.iter().filter(|((t, _), _)| !t.starts_with("__")).collect();
+        look.player.observer.cluster.partitions.iter().filter(|((t, _), _)| !t.starts_with("__")).collect();
     if partitions.is_empty() {
         text.push_str("no topics yet\n");
         return text;

@@ -51,7 +51,7 @@ impl Host {
 
     fn topics(&self) -> Vec<String> {
         let look = self.lab.as_ref().and_then(|lab| lab.look());
-        let partitions = look.iter().flat_map(|look| look.player.observer.partitions.keys());
+        let partitions = look.iter().flat_map(|look| look.player.observer.cluster.partitions.keys());
         partitions.map(|(topic, _)| topic.clone()).collect()
     }
 

@@ -26,30 +26,9 @@ mod unseen;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+pub use crate::checker_names::HISTORY_ANOMALIES as NAMES;
 pub use analysis::Analysis;
 pub use ops::{F, History, Key, KeyName, Kind, Mop, Op};
-
-/// Each anomaly that can be found, and what it is.
-pub const NAMES: &[(&str, &str)] = &[
-    ("G0", "writes of operations depend on each other in a cycle"),
-    ("G0-realtime", "the offsets of writes contradict their order in time"),
-    ("G1a", "a value was polled, although its send had failed"),
-    ("G1c", "operations wrote and read each other's values in a cycle"),
-    ("G1c-realtime", "operations wrote and read each other's values in a cycle that goes back in time"),
-    ("duplicate", "a value is at several offsets"),
-    ("empty-transaction-graph", "no operation depends on another, so nothing was judged"),
-    ("inconsistent-offsets", "one offset held several values"),
-    ("int-nonmonotonic-poll", "one operation polled a key's values in the wrong order"),
-    ("int-nonmonotonic-send", "one operation's sends to a key are in the wrong order in the log"),
-    ("int-poll-skip", "one operation polled a key and skipped values"),
-    ("int-send-skip", "values of other operations are between one operation's sends to a key"),
-    ("lost-write", "a value that was acknowledged is missing, although a later one was polled"),
-    ("nonmonotonic-poll", "a process polled a value again, or an earlier one"),
-    ("nonmonotonic-send", "a process's sends to a key are in the wrong order in the log"),
-    ("poll-skip", "between two polls of a key, a process skipped values"),
-    ("precommitted-read", "an operation polled a value that it had sent itself"),
-    ("unseen", "a value that was acknowledged was never polled"),
-];
 
 /// How clients came to their partitions, in the history as a whole.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -56,6 +56,20 @@ const FUNCTIONS: &[(&str, F)] = &[
     ("debug-topic-partitions", F::DebugTopicPartitions),
 ];
 
+impl Kind {
+    /// Returns the value of `:type`, without its colon.
+    pub fn keyword(self) -> &'static str {
+        KINDS.iter().find(|(_, kind)| *kind == self).expect("KINDS lists every variant").0
+    }
+}
+
+impl F {
+    /// Returns the value of `:f`, without its colon.
+    pub fn keyword(self) -> &'static str {
+        FUNCTIONS.iter().find(|(_, f)| *f == self).expect("FUNCTIONS lists every variant").0
+    }
+}
+
 /// A topic-partition: its place in [`History::keys`].
 pub type Key = usize;
 

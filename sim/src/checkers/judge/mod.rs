@@ -32,7 +32,6 @@ use super::quorum::Quorum;
 use super::replicas::Replicas;
 use super::transactions::{Hanging, Transactions};
 use super::{Breach, Checker, Excuse};
-use crate::runner::build;
 use crate::scenario::{ClientKind, Scenario};
 use crate::world::SimTime;
 pub use clients::Who;
@@ -117,7 +116,7 @@ impl Judge {
     /// Of a scenario that has not begun.
     pub fn new(scenario: &Scenario) -> Judge {
         let mut history = History::default();
-        for (number, keys) in build::producer_keys(scenario).into_iter().enumerate() {
+        for (number, keys) in scenario.producer_keys().into_iter().enumerate() {
             history.keys(number as u32, keys);
         }
         Judge {

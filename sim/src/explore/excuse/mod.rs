@@ -18,10 +18,6 @@ use crate::runner::view::Look;
 use crate::scenario::{Client, ClientKind, Commit};
 use crate::world::ProcState;
 
-/// What an `IllegalStateException` of Kafka's producer says.
-const ILLEGAL_STATE: [&str; 3] =
-    ["Invalid transition attempted", "while in state", "because the previous call to"];
-
 /// What a step at the end expects something of.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Subject {
@@ -153,9 +149,8 @@ pub fn groups(look: &Look<'_>) -> SortedSet<String> {
 /// Whether a client runs, or would if it had not asked its library for something out of order. No program of a scenario
 /// does that unless one of the two is wrong.
 fn is_alive(look: &Look<'_>, client: &Client) -> bool {
-    let ended = look.client(&client.name).and_then(|stats| stats.ended.as_deref());
-    let out_of_order = |why: &str| ILLEGAL_STATE.iter().any(|text| why.contains(text));
-    ended.is_some_and(out_of_order) || client.processes().iter().any(|name| runs(look, name))
+    let out_of_order = look.client(&client.name).is_some_and(|stats| stats.ended_in_illegal_state);
+    out_of_order || client.processes().iter().any(|name| runs(look, name))
 }
 
 fn of_producer(client: &Client, look: &Look<'_>) -> Option<Excuse> {

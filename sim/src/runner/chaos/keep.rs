@@ -276,7 +276,7 @@ pub fn look(player: &Player, world: &World, apart: &SortedMap<Pair, u64>) -> Sce
         }
     }
     cut_already(player, world, &mut scene);
-    for ((topic, number), state) in &player.observer.partitions {
+    for ((topic, number), state) in &player.observer.cluster.partitions {
         let min = min_isr(player, image, topic, state.replicas.len());
         let mut members: SortedSet<i32> = state.isr.iter().copied().collect();
         let registered = image.and_then(|i| i.topics.topic_named(topic)?.partitions.get(number));

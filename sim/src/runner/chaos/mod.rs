@@ -380,12 +380,12 @@ impl Watch {
     }
 
     fn look(&mut self, player: &Player, world: &World) {
-        if !self.on || self.seen == player.observer.partition_changes {
+        if !self.on || self.seen == player.observer.cluster.partition_changes {
             return;
         }
-        self.seen = player.observer.partition_changes;
+        self.seen = player.observer.cluster.partition_changes;
         let image = keep::newest_image(player, world);
-        for (at, state) in &player.observer.partitions {
+        for (at, state) in &player.observer.cluster.partitions {
             let min = keep::min_isr(player, image, &at.0, state.replicas.len());
             if state.isr.len() >= min {
                 if !self.whole.contains(at) {

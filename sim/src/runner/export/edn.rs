@@ -5,6 +5,7 @@ use std::fmt::Write;
 use client::MessageId;
 
 use super::{About, Does, Entry, Export, Mop, Process, Value};
+use crate::checkers::jepsen::{F, Kind};
 
 impl Export {
     /// The history as a file; `origin` is where its time begins. What is open is closed.
@@ -96,9 +97,11 @@ impl Export {
         let time = at.saturating_sub(origin);
         let _ = write!(
             text,
-            "{{:index {index}, :time {time}, :process {process}, :type :{kind}, :f :{f}, :value "
+            "{{:index {index}, :time {time}, :process {process}, :type :{}, :f :{}, :value ",
+            kind.keyword(),
+            f.keyword()
         );
-        let invokes = *kind == "invoke";
+        let invokes = *kind == Kind::Invoke;
         match about {
             About::Nothing => text.push_str("nil"),
             About::Keys(keys) => {
@@ -109,7 +112,7 @@ impl Export {
                 text.push('[');
                 for (i, mop) in mops.iter().enumerate() {
                     text.push_str(if i > 0 { " " } else { "" });
-                    self.mop(text, mop, invokes, *kind == "ok", stride);
+                    self.mop(text, mop, invokes, *kind == Kind::Ok, stride);
                 }
                 text.push(']');
             }
@@ -121,7 +124,7 @@ impl Export {
             let keys: Vec<String> = rebalanced.iter().map(usize::to_string).collect();
             let _ = write!(text, ", :rebalance-log [{{:keys [{}]}}]", keys.join(" "));
         }
-        if *f == "assign" && Some(*process) == self.reader {
+        if *f == F::Assign && Some(*process) == self.reader {
             text.push_str(", :seek-to-beginning? true");
         }
         text.push_str("}\n");

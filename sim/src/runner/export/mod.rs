@@ -19,6 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use client::{ClientEvent, Fate, MessageId, Polled};
 
+use crate::checkers::jepsen::{F, Kind};
 use crate::scenario::{Client, ClientKind, Scenario};
 
 /// A process of the history.
@@ -51,8 +52,8 @@ enum About {
 struct Entry {
     at: u64,
     process: Process,
-    kind: &'static str,
-    f: &'static str,
+    kind: Kind,
+    f: F,
     about: About,
     error: Option<&'static str>,
     rebalanced: BTreeSet<usize>,
@@ -139,7 +140,7 @@ impl Export {
         let variant = scenario.variant.as_ref().map_or(String::new(), |v| format!(", variant {v}"));
         let mut export = Export {
             title: format!("{}{variant}, seed {seed}", scenario.name),
-            producers: super::build::producer_names(scenario),
+            producers: scenario.producer_names(),
             keys: Vec::new(),
             key_of: BTreeMap::new(),
             written: BTreeSet::new(),
@@ -169,6 +170,12 @@ impl Export {
             }
         }
         export
+    }
+
+    /// Returns the time of each acknowledgement of a send outside a transaction, in seconds since `origin`.
+    pub fn ack_seconds(&self, origin: u64) -> Vec<f64> {
+        let acks = self.entries.iter().filter(|entry| entry.kind == Kind::Ok && entry.f == F::Send);
+        acks.map(|entry| entry.at.saturating_sub(origin) as f64 / 1e9).collect()
     }
 
     fn key(&mut self, topic: &str, partition: i32) -> usize {
@@ -213,9 +220,9 @@ impl Export {
         let Some(known) = self.clients.get(&own) else { return };
         let (f, keys) = match &known.does {
             Does::Sends { .. } => return,
-            Does::Polls { subscribes: Some(topics), .. } => ("subscribe", self.keys_of(topics)),
-            Does::Polls { takes, .. } => ("assign", takes.iter().copied().collect()),
-            Does::Copies { from, .. } => ("subscribe", self.keys_of(std::slice::from_ref(from))),
+            Does::Polls { subscribes: Some(topics), .. } => (F::Subscribe, self.keys_of(topics)),
+            Does::Polls { takes, .. } => (F::Assign, takes.iter().copied().collect()),
+            Does::Copies { from, .. } => (F::Subscribe, self.keys_of(std::slice::from_ref(from))),
         };
         let new = self.new_process(own);
         if let Some(Does::Polls { process, .. } | Does::Copies { process, .. }) =
@@ -223,7 +230,7 @@ impl Export {
         {
             *process = Some(new);
         }
-        self.at_once(at, new, f, About::Keys(keys), "ok");
+        self.at_once(at, new, f, About::Keys(keys), Kind::Ok);
     }
 
     /// A client's process is gone: nobody will hear any more of what is open.
@@ -233,23 +240,25 @@ impl Export {
             Does::Sends { idle, open, producer } => {
                 for (number, (process, key)) in std::mem::take(open) {
                     let sent = Mop::Send { key, offset: None, value: plain(*producer, number) };
-                    self.complete(at, process, "info", "send", vec![sent], Some("client-gone"));
+                    self.complete(at, process, Kind::Info, F::Send, vec![sent], Some("client-gone"));
                 }
                 if let Some(process) = std::mem::take(idle).first() {
-                    self.at_once(at, *process, "crash", About::Nothing, "info");
+                    self.at_once(at, *process, F::Crash, About::Nothing, Kind::Info);
                 }
             }
             Does::Polls { process, last, .. } => {
                 *last = None;
                 if let Some(process) = process.take() {
-                    self.at_once(at, process, "crash", About::Nothing, "info");
+                    self.at_once(at, process, F::Crash, About::Nothing, Kind::Info);
                 }
             }
             Does::Copies { process, open, .. } => {
                 if let Some(process) = process.take() {
                     match open.take() {
-                        Some(transaction) => self.end(at, process, transaction, "info", Some("client-gone")),
-                        None => self.at_once(at, process, "crash", About::Nothing, "info"),
+                        Some(transaction) => {
+                            self.end(at, process, transaction, Kind::Info, Some("client-gone"))
+                        }
+                        None => self.at_once(at, process, F::Crash, About::Nothing, Kind::Info),
                     }
                 }
             }
@@ -284,7 +293,7 @@ impl Export {
                     // A topic that is read as a whole has grown.
                     if subscribes.is_none() && takes.insert(key) {
                         let keys = takes.iter().copied().collect();
-                        self.at_once(at, *process, "assign", About::Keys(keys), "ok");
+                        self.at_once(at, *process, F::Assign, About::Keys(keys), Kind::Ok);
                         *last = None;
                     }
                     self.polled(at, *process, last, polled);
@@ -318,7 +327,7 @@ impl Export {
                     });
                     open.insert(made.number, (process, key));
                     let sent = Mop::Send { key, offset: None, value: plain(producer, made.number) };
-                    self.tell(at, process, "invoke", "send", About::Mops(vec![sent]));
+                    self.tell(at, process, Kind::Invoke, F::Send, About::Mops(vec![sent]));
                 }
             }
             ClientEvent::BatchAcked { base_offset, records, .. } => {
@@ -326,7 +335,7 @@ impl Export {
                     let Some((process, key)) = open.remove(&made.number) else { continue };
                     let offset = (*base_offset >= 0).then_some(base_offset + i as i64);
                     let sent = Mop::Send { key, offset, value: plain(producer, made.number) };
-                    self.complete(at, process, "ok", "send", vec![sent], None);
+                    self.complete(at, process, Kind::Ok, F::Send, vec![sent], None);
                     idle.insert(process);
                 }
             }
@@ -334,8 +343,8 @@ impl Export {
                 for made in records.iter() {
                     let Some((process, key)) = open.remove(&made.number) else { continue };
                     let sent = Mop::Send { key, offset: None, value: plain(producer, made.number) };
-                    let kind = if *fate == Fate::Failed { "fail" } else { "info" };
-                    self.complete(at, process, kind, "send", vec![sent], Some(error));
+                    let kind = if *fate == Fate::Failed { Kind::Fail } else { Kind::Info };
+                    self.complete(at, process, kind, F::Send, vec![sent], Some(error));
                     if *fate == Fate::Failed {
                         idle.insert(process);
                     }
@@ -356,10 +365,10 @@ impl Export {
             add(parts, part);
             return;
         }
-        self.tell(at, process, "invoke", "poll", About::Mops(vec![Mop::Poll(Vec::new())]));
+        self.tell(at, process, Kind::Invoke, F::Poll, About::Mops(vec![Mop::Poll(Vec::new())]));
         let mut parts = Vec::new();
         add(&mut parts, part);
-        self.complete(at, process, "ok", "poll", vec![Mop::Poll(parts)], None);
+        self.complete(at, process, Kind::Ok, F::Poll, vec![Mop::Poll(parts)], None);
         *last = Some((polled.poll, self.entries.len() - 1));
     }
 
@@ -381,7 +390,7 @@ impl Export {
                 self.reader = Some(process);
                 let topics: Vec<String> = self.written.iter().cloned().collect();
                 let keys = self.keys_of(&topics);
-                self.at_once(at, process, "assign", About::Keys(keys), "ok");
+                self.at_once(at, process, F::Assign, About::Keys(keys), Kind::Ok);
                 process
             }
         };
@@ -389,15 +398,15 @@ impl Export {
             // Each poll is an operation of its own: they are told apart by their number.
             ClientEvent::Polled(polled) => {
                 let end = self.entries.len() - 1;
-                let same = self.entries[end].process == process && self.entries[end].f == "poll";
+                let same = self.entries[end].process == process && self.entries[end].f == F::Poll;
                 let mut last = same.then_some((self.last_read, end));
                 self.polled(at, process, &mut last, polled);
                 self.last_read = polled.poll;
             }
             // It has everything; the poll that returns nothing says so.
             ClientEvent::ClientClosed => {
-                self.tell(at, process, "invoke", "poll", About::Mops(vec![Mop::Poll(Vec::new())]));
-                self.complete(at, process, "ok", "poll", vec![Mop::Poll(Vec::new())], None);
+                self.tell(at, process, Kind::Invoke, F::Poll, About::Mops(vec![Mop::Poll(Vec::new())]));
+                self.complete(at, process, Kind::Ok, F::Poll, vec![Mop::Poll(Vec::new())], None);
             }
             _ => {}
         }
@@ -405,7 +414,7 @@ impl Export {
 
     // --- operations
 
-    fn tell(&mut self, at: u64, process: Process, kind: &'static str, f: &'static str, about: About) {
+    fn tell(&mut self, at: u64, process: Process, kind: Kind, f: F, about: About) {
         let (error, rebalanced) = (None, BTreeSet::new());
         self.entries.push(Entry { at, process, kind, f, about, error, rebalanced });
     }
@@ -414,8 +423,8 @@ impl Export {
         &mut self,
         at: u64,
         process: Process,
-        kind: &'static str,
-        f: &'static str,
+        kind: Kind,
+        f: F,
         mops: Vec<Mop>,
         error: Option<&'static str>,
     ) {
@@ -424,8 +433,8 @@ impl Export {
     }
 
     /// An operation that takes no time.
-    fn at_once(&mut self, at: u64, process: Process, f: &'static str, about: About, kind: &'static str) {
-        self.tell(at, process, "invoke", f, about.clone());
+    fn at_once(&mut self, at: u64, process: Process, f: F, about: About, kind: Kind) {
+        self.tell(at, process, Kind::Invoke, f, about.clone());
         self.tell(at, process, kind, f, about);
     }
 }

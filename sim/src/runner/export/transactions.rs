@@ -4,6 +4,7 @@ use client::event::TransactionEnd;
 use client::{ClientEvent, Made, MessageId, TopicPartition};
 
 use super::{About, Export, Mop, Process, Transaction, Value, add};
+use crate::checkers::jepsen::{F, Kind};
 
 impl Export {
     pub(super) fn hear_copier(
@@ -15,15 +16,15 @@ impl Export {
     ) {
         match (event, open.as_mut()) {
             (ClientEvent::TransactionBegan { .. }, None) => {
-                self.tell(at, process, "invoke", "txn", About::Mops(Vec::new()));
+                self.tell(at, process, Kind::Invoke, F::Txn, About::Mops(Vec::new()));
                 *open = Some(Transaction { entry: self.entries.len() - 1, ..Transaction::default() });
             }
             (ClientEvent::TransactionEnded { end, .. }, Some(_)) => {
                 let transaction = open.take().expect("it is open");
                 let (kind, error) = match end {
-                    TransactionEnd::Committed => ("ok", None),
-                    TransactionEnd::Aborted => ("fail", Some("aborted")),
-                    TransactionEnd::Indefinite => ("info", Some("commit-in-doubt")),
+                    TransactionEnd::Committed => (Kind::Ok, None),
+                    TransactionEnd::Aborted => (Kind::Fail, Some("aborted")),
+                    TransactionEnd::Indefinite => (Kind::Info, Some("commit-in-doubt")),
                 };
                 self.end(at, process, transaction, kind, error);
             }
@@ -91,7 +92,7 @@ impl Export {
         at: u64,
         process: Process,
         transaction: Transaction,
-        kind: &'static str,
+        kind: Kind,
         error: Option<&'static str>,
     ) {
         let polls = transaction.polls.into_iter().map(|(_, poll)| poll);
@@ -101,7 +102,7 @@ impl Export {
             Mop::Poll(_) => Mop::Poll(Vec::new()),
         });
         self.entries[transaction.entry].about = About::Mops(asked.collect());
-        self.complete(at, process, kind, "txn", mops, error);
+        self.complete(at, process, kind, F::Txn, mops, error);
         self.entries.last_mut().expect("just told").rebalanced = transaction.rebalanced;
     }
 }

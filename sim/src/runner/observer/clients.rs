@@ -1,14 +1,104 @@
-//! What clients and the reader at the end tell, in numbers and for the checkers.
+//! Statistics of the scenario's clients.
 
 use client::event::TransactionEnd;
 use client::{ClientEvent, Fate};
+use wire::sorted::SortedSet;
 
-use super::super::narrator;
-use super::super::stats::ClientStats;
-use super::{ClientRole, Observer};
-use crate::world::SimTime;
+use super::subscriber::{ClusterChange, Observed, Subscriber};
+use super::{ClientRole, Role};
+use crate::checkers::history::PartitionIndex;
+use crate::checkers::judge::Judge;
+use crate::runner::groups::Processing;
+use crate::runner::stats::ClientStats;
+use crate::scenario::Scenario;
+use crate::world::{ProcEvent, SimTime, What};
 
-impl Observer {
+/// The statistics of all clients and of their processes.
+#[derive(Clone)]
+pub struct Clients {
+    /// Sorted by name.
+    clients: Vec<ClientView>,
+    /// The names of the producers' processes, in the order of the file.
+    pub(super) producers: Vec<String>,
+    /// What consumers do with what they read.
+    pub processing: Processing,
+}
+
+/// What is known of a client of the scenario, or of one of its processes.
+#[derive(Clone, Debug)]
+pub(super) struct ClientView {
+    name: String,
+    /// The index of the client of which it is an instance; its own if there is none.
+    parent: usize,
+    pub stats: ClientStats,
+    /// How many messages it has made, and in how many transactions.
+    pub made: u64,
+    pub transactions: u64,
+    /// What its group gave it.
+    pub owned: SortedSet<PartitionIndex>,
+}
+
+impl Clients {
+    pub(super) fn new(scenario: &Scenario) -> Clients {
+        let mut names = SortedSet::new();
+        for client in &scenario.clients {
+            names.insert(client.name.clone());
+            names.extend(client.processes());
+        }
+        let clients = names.into_iter().enumerate().map(|(index, name)| ClientView {
+            name,
+            parent: index,
+            stats: ClientStats::default(),
+            made: 0,
+            transactions: 0,
+            owned: SortedSet::new(),
+        });
+        Clients {
+            clients: clients.collect(),
+            producers: scenario.producer_names(),
+            processing: Processing::default(),
+        }
+    }
+
+    pub(super) fn index_of(&self, name: &str) -> Option<usize> {
+        self.clients.binary_search_by(|client| client.name.as_str().cmp(name)).ok()
+    }
+
+    pub(super) fn get(&self, name: &str) -> Option<&ClientView> {
+        self.index_of(name).map(|index| &self.clients[index])
+    }
+
+    pub(super) fn register(&mut self, role: ClientRole, group: Option<&str>) {
+        self.clients[role.who.place].parent = role.of;
+        self.processing.worker(role.who.place, group);
+    }
+
+    /// Returns the subscriber that updates these statistics.
+    #[inline(always)]
+    pub(super) fn counter<'a>(&'a mut self, judge: &'a mut Judge) -> Counter<'a> {
+        Counter { clients: self, judge }
+    }
+
+    /// Counts the records whose processing has ended by `now`.
+    #[inline]
+    pub(super) fn count_processed_until(&mut self, now: SimTime) {
+        if self.processing.due().is_some_and(|due| due <= now.0) {
+            self.count_processed(now);
+        }
+    }
+
+    #[inline(never)]
+    fn count_processed(&mut self, now: SimTime) {
+        let clients = &mut self.clients;
+        self.processing.pass_to(now.0, |index, count| {
+            clients[index].stats.processed += count;
+            let parent = clients[index].parent;
+            if parent != index {
+                clients[parent].stats.processed += count;
+            }
+        });
+    }
+
     #[inline(always)]
     pub(super) fn each_stats(&mut self, role: ClientRole, mut change: impl FnMut(&mut ClientStats)) {
         if role.who.place != role.of {
@@ -17,29 +107,23 @@ impl Observer {
         change(&mut self.clients[role.of].stats);
     }
 
-    pub(super) fn client_event(&mut self, at: SimTime, name: &str, role: ClientRole, event: &ClientEvent) {
-        self.check_and_count(at, role, event);
-        if let Some((text, tone)) = narrator::client_event(event)
-            && self.warned.insert((name.to_owned(), text.clone()))
-        {
-            self.tell(at, name, text, tone);
+    fn count_process_event(&mut self, at: SimTime, role: ClientRole, event: &ProcEvent) {
+        if event.ends_client() {
+            self.count_processed_until(at);
+            self.processing.gone(role.who.place);
+            self.clients[role.who.place].owned.clear();
         }
-        self.settle(at);
-    }
-
-    #[inline(always)]
-    pub(super) fn check_and_count(&mut self, at: SimTime, role: ClientRole, event: &ClientEvent) {
-        if let Some(export) = &mut self.export {
-            export.hear(at.0, role.who.place, event);
+        match event {
+            ProcEvent::Started { .. } => self.each_stats(role, |s| (s.started, s.killed) = (true, false)),
+            ProcEvent::Killed => self.each_stats(role, |s| (s.started, s.killed) = (true, true)),
+            ProcEvent::OpenFailed { why } => self.each_stats(role, |s| s.end(why, false)),
+            _ => {}
         }
-        self.coverage.client(event);
-        self.judge.client_event(role.who, event);
-        self.count(at, role, event);
     }
 
     /// What a client did, in numbers.
     #[inline(always)]
-    pub(super) fn count(&mut self, at: SimTime, role: ClientRole, event: &ClientEvent) {
+    fn count(&mut self, judge: &mut Judge, at: SimTime, role: ClientRole, event: &ClientEvent) {
         let own = role.who.place;
         match event {
             ClientEvent::MessagesMade { first, count, .. } => {
@@ -82,12 +166,13 @@ impl Observer {
                 let error = *error;
                 self.each_stats(role, |s| s.last_error = Some(error));
             }
-            ClientEvent::ConsumerFailed { message, .. } | ClientEvent::ProducerFailed { message, .. } => {
-                self.each_stats(role, |s| s.ended = Some(message.clone()));
+            ClientEvent::ConsumerFailed { message, .. } => self.each_stats(role, |s| s.end(message, false)),
+            ClientEvent::ProducerFailed { message, illegal_state, .. } => {
+                self.each_stats(role, |s| s.end(message, *illegal_state));
             }
             ClientEvent::Polled(polled) => {
                 self.each_stats(role, |s| s.read(at.0, polled.records.len() as u64));
-                let place = self.judge.place(&polled.partition.topic, polled.partition.partition);
+                let place = judge.place(&polled.partition.topic, polled.partition.partition);
                 if self.processing.do_at_once(own, place, polled, at.0) {
                     self.each_stats(role, |s| s.processed += polled.records.len() as u64);
                 } else {
@@ -95,24 +180,51 @@ impl Observer {
                 }
             }
             ClientEvent::PartitionsAssigned { owned, .. } => {
-                let places = owned.iter().map(|p| self.judge.place(&p.topic, p.partition)).collect();
+                let places = owned.iter().map(|p| judge.place(&p.topic, p.partition)).collect();
                 self.clients[own].owned = places;
             }
             ClientEvent::PartitionsRevoked { partitions, .. }
             | ClientEvent::PartitionsLost { partitions, .. } => {
                 for p in partitions {
-                    let place = self.judge.place(&p.topic, p.partition);
+                    let place = judge.place(&p.topic, p.partition);
                     self.clients[own].owned.remove(&place);
                 }
             }
             _ => {}
         }
     }
+}
 
-    pub(super) fn reader_event(&mut self, at: SimTime, event: &ClientEvent) {
-        if let Some(export) = &mut self.export {
-            export.hear_reader(at.0, event);
+/// Updates [`Clients`]. It borrows the checkers, whose history assigns the indexes of partitions.
+pub(super) struct Counter<'a> {
+    clients: &'a mut Clients,
+    judge: &'a mut Judge,
+}
+
+impl Subscriber for Counter<'_> {
+    fn on_event(&mut self, event: &Observed<'_>) {
+        if let (What::Proc(proc_event), Role::Client(client)) = (&event.happened.what, event.process.role) {
+            self.clients.count_process_event(event.happened.at, client, proc_event);
         }
-        self.judge.reader_event(event);
+    }
+
+    #[inline(always)]
+    fn on_client_event(&mut self, at: SimTime, client: ClientRole, event: &ClientEvent) {
+        self.clients.count(self.judge, at, client, event);
+    }
+
+    fn on_change(&mut self, change: &ClusterChange<'_>) {
+        let (processing, judge) = (&mut self.clients.processing, &*self.judge);
+        match *change {
+            ClusterChange::Expired { partition, from, to } => {
+                if let Some(index) = judge.find(&partition.topic, partition.partition) {
+                    processing.expire(index, judge.messages_between(index, from, to));
+                }
+            }
+            ClusterChange::TopicDeleted(topic) => {
+                processing.topic_deleted(|index| judge.topic_of(index) == topic)
+            }
+            ClusterChange::Committed(..) | ClusterChange::Loaded(_) => {}
+        }
     }
 }

@@ -1,81 +1,114 @@
-//! What the metadata says: partitions that change, controllers that begin, coordinators that move.
+//! The state of the cluster as its metadata log has committed it, and the changes that subscribers receive.
 
 use broker_core::event::{ChangeReason, Event, PartitionState, TopicPartition};
 use broker_core::metadata::MetadataImage;
-use reports::Tone;
+use wire::sorted::{SortedMap, SortedSet};
 
-use super::{Nodes, Observer};
+use super::Observer;
+use super::subscriber::{ClusterChange, PartitionUpdate, Subscriber, for_each_subscriber};
+use crate::checkers::judge::Nodes;
 use crate::world::{ProcId, SimTime, World};
 
-impl Observer {
-    /// Keeps the picture of the cluster as it is committed.
-    pub(super) fn metadata_event(
-        &mut self,
-        at: SimTime,
-        world: &World,
-        proc: ProcId,
-        name: &str,
-        event: &Event,
-    ) {
-        match event {
-            Event::PartitionChanged { partition, after, reason, .. } => {
-                let key = (partition.topic.to_string(), partition.partition);
-                let before = self.partitions.get(&key);
-                self.damage.partition_changed(&key, before, after, Nodes { world, procs: &self.nodes });
-                self.judge.changed(at, partition, before, after);
-                self.partition_changes += 1;
-                self.partitions_version += 1;
-                if after.leader >= 0 {
-                    self.stranded.remove(&key);
-                } else if *reason == ChangeReason::ConfigChange {
-                    self.stranded.insert(key.clone());
-                }
-                self.partitions.insert(key, PartitionState::clone(after));
-            }
-            // What an earlier controller committed with its last breath was told by nobody.
-            Event::ControllerActivated { .. } => {
-                if let Some(node) = world.node(proc) {
-                    self.refresh(world, node.image());
-                }
-            }
-            Event::GroupStateChanged { group, to: "PreparingRebalance", .. } => {
-                self.rebalancing.insert(group.to_string());
-            }
-            Event::GroupStateChanged { group, .. } => {
-                self.rebalancing.remove(&**group);
-            }
-            Event::TransactionStateChanged { transactional_id, producer_id, .. } => {
-                self.damage.transaction_changed(*producer_id, transactional_id);
-            }
-            Event::CoordinatorLoaded { partition, .. } => self.coordinator_moved(at, name, partition),
-            _ => {}
+/// The nodes, partitions and rebalances of one cluster.
+#[derive(Clone, Debug, Default)]
+pub struct ClusterState {
+    /// The nodes' processes, by id.
+    pub nodes: SortedMap<i32, ProcId>,
+    /// Committed states by topic and partition.
+    pub partitions: SortedMap<(String, i32), PartitionState>,
+    /// How often one of them changed.
+    pub partition_changes: u64,
+    /// Grows with every change of `partitions` in a simulated run: also with deletions, and with a new controller.
+    pub partitions_version: u64,
+    /// Those that had no leader when setting `min.insync.replicas` cleared their ELR and their last known leader. Kafka
+    /// elects nobody there without an unclean election (`scenarios/anomalies/A56.json`).
+    pub stranded: SortedSet<(String, i32)>,
+    /// The groups of which a coordinator told last that they prepare a rebalance.
+    pub rebalancing: SortedSet<String>,
+}
+
+impl ClusterState {
+    fn commit(&mut self, key: (String, i32), state: &PartitionState, reason: ChangeReason) {
+        self.partition_changes += 1;
+        self.partitions_version += 1;
+        if state.leader >= 0 {
+            self.stranded.remove(&key);
+        } else if reason == ChangeReason::ConfigChange {
+            self.stranded.insert(key.clone());
         }
+        self.partitions.insert(key, state.clone());
     }
 
+    fn remove_topic(&mut self, topic: &str) {
+        self.partitions_version += 1;
+        self.partitions.retain(|(name, _), _| name != topic);
+        self.stranded.retain(|(name, _)| name != topic);
+    }
+}
+
+impl Observer {
     /// The features that the cluster has now.
     pub fn features(&mut self, image: &MetadataImage) {
         self.judge.features(image);
     }
 
-    /// A topic was deleted. There may be another one of its name already.
-    pub(super) fn topic_gone(&mut self, topic: &str) {
-        self.partitions_version += 1;
-        self.partitions.retain(|(t, _), _| t != topic);
-        self.stranded.retain(|(t, _)| t != topic);
-        if let Some(history) = &mut self.group_history {
-            history.topic_deleted(topic);
+    /// Applies the deletion of a topic or of records that an event of a node implies. Returns true if the event is about
+    /// a replica of a deleted topic.
+    ///
+    /// This precedes [`Subscriber::on_event`], in which the checkers forget the deleted records.
+    pub(super) fn apply_deletions(&mut self, node: i32, event: &Event) -> bool {
+        let (of_deleted_topic, deleted) = self.judge.speaks_of(node, event);
+        if let Some(topic) = deleted {
+            self.delete_topic(&topic);
         }
-        let judge = &self.judge;
-        self.processing.topic_deleted(|place| judge.topic_of(place) == topic);
+        if let Event::LogStartOffsetAdvanced { partition, from, to, expired: true } = event {
+            let change = ClusterChange::Expired { partition, from: *from, to: *to };
+            for_each_subscriber!(self, |subscriber| subscriber.on_change(&change));
+        }
+        of_deleted_topic
     }
 
-    fn refresh(&mut self, world: &World, image: &MetadataImage) {
-        self.partitions_version += 1;
-        for gone in self.judge.controller_activated(Nodes { world, procs: &self.nodes }, image) {
-            self.topic_gone(&gone);
+    /// Applies an event of a node to [`ClusterState`].
+    pub(super) fn apply_metadata(&mut self, at: SimTime, world: &World, proc: ProcId, event: &Event) {
+        match event {
+            Event::PartitionChanged { partition, after, reason, .. } => {
+                let key = (partition.topic.to_string(), partition.partition);
+                let before = self.cluster.partitions.get(&key);
+                let nodes = Nodes { world, procs: &self.cluster.nodes };
+                let update = PartitionUpdate { partition, key: &key, before, after, nodes };
+                let change = ClusterChange::Committed(at, update);
+                for_each_subscriber!(self, |subscriber| subscriber.on_change(&change));
+                self.cluster.commit(key, after, *reason);
+            }
+            // The previous controller may have ended before it reported its last commits.
+            Event::ControllerActivated { .. } => {
+                if let Some(node) = world.node(proc) {
+                    self.load_image(world, node.image());
+                }
+            }
+            Event::GroupStateChanged { group, to: "PreparingRebalance", .. } => {
+                self.cluster.rebalancing.insert(group.to_string());
+            }
+            Event::GroupStateChanged { group, .. } => {
+                self.cluster.rebalancing.remove(&**group);
+            }
+            _ => {}
+        }
+    }
+
+    fn delete_topic(&mut self, topic: &str) {
+        self.cluster.remove_topic(topic);
+        let change = ClusterChange::TopicDeleted(topic);
+        for_each_subscriber!(self, |subscriber| subscriber.on_change(&change));
+    }
+
+    fn load_image(&mut self, world: &World, image: &MetadataImage) {
+        self.cluster.partitions_version += 1;
+        for deleted in self.judge.controller_activated(Nodes { world, procs: &self.cluster.nodes }, image) {
+            self.delete_topic(&deleted);
         }
         for topic in image.topics.iter() {
-            for (partition, p) in &topic.partitions {
+            for (index, p) in &topic.partitions {
                 let state = PartitionState {
                     leader: p.leader,
                     leader_epoch: p.leader_epoch,
@@ -85,26 +118,18 @@ impl Observer {
                     elr: p.elr.to_vec(),
                     last_known_elr: p.last_known_elr.to_vec(),
                 };
-                let at = TopicPartition { topic: topic.name.clone(), partition: *partition };
-                self.judge.refreshed(&at, &state);
-                let key = (topic.name.to_string(), *partition);
-                self.damage.partition_changed(
-                    &key,
-                    self.partitions.get(&key),
-                    &state,
-                    Nodes { world, procs: &self.nodes },
-                );
-                self.partitions.insert(key, state);
+                let partition = TopicPartition { topic: topic.name.clone(), partition: *index };
+                let key = (topic.name.to_string(), *index);
+                let change = ClusterChange::Loaded(PartitionUpdate {
+                    partition: &partition,
+                    key: &key,
+                    before: self.cluster.partitions.get(&key),
+                    after: &state,
+                    nodes: Nodes { world, procs: &self.cluster.nodes },
+                });
+                for_each_subscriber!(self, |subscriber| subscriber.on_change(&change));
+                self.cluster.partitions.insert(key, state);
             }
-        }
-    }
-
-    /// A broker begins to answer for groups or transactional ids of the scenario.
-    fn coordinator_moved(&mut self, at: SimTime, name: &str, partition: &TopicPartition) {
-        let topic = partition.topic.to_string();
-        let count = self.partitions.range((topic.clone(), 0)..=(topic, i32::MAX)).len() as i32;
-        for text in self.coordinated.by(partition, count) {
-            self.tell(at, name, text, Tone::Plain);
         }
     }
 }

@@ -1,44 +1,56 @@
-//! What is known of a run: folded from everything that happened, event by event.
+//! Folds the events of a run into the state of the cluster, and passes them to subscribers.
 //!
-//! It feeds the checkers, the clients' history and statistics, the timeline, and the picture of the cluster as it is
-//! committed in the metadata log. It never changes the world.
+//! [`ClusterState`] is what the metadata log has committed. Checkers, client statistics, timeline, film, EDN history and
+//! the recordings for explanations each implement `Subscriber`; `subscriber.rs` lists them. Nothing here changes the world.
 
+mod checkers;
 mod clients;
 mod cluster;
+mod dispatch;
+mod recorders;
+pub mod recording;
 mod roles;
+mod subscriber;
 mod timeline;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use broker_core::event::{Event, PartitionState};
 use client::workload::Names;
-use reports::{TimelineEntry, Tone};
-use wire::sorted::{SortedMap, SortedSet};
+use reports::Tone;
+use wire::sorted::SortedSet;
 
 use super::damage::DamageEvents;
 use super::export::Export;
 use super::group_history::GroupHistory;
-use super::groups::{Coordinated, Processing};
 use super::logs::Content;
-use super::narrator;
 use super::stats::ClientStats;
 use super::witness::Witness;
 use crate::checkers::history::{FinalRead, PartitionIndex};
-use crate::checkers::judge::{Judge, Nodes, Who};
+use crate::checkers::judge::{Judge, Who};
 use crate::checkers::transactions::Hanging;
 use crate::coverage::Coverage;
-use crate::explain::record::Recording;
-use crate::film::{Camera, Film, Heard};
+use crate::film::{Camera, Film};
 use crate::scenario::Scenario;
-use crate::world::{Happened, ProcEvent, ProcId, SimTime, What, World};
-use timeline::InternalChanges;
+use crate::world::{Happened, ProcId, SimTime, World};
+pub use clients::Clients;
+pub use cluster::ClusterState;
+use recorders::{Consoles, NodeEvents};
+use recording::Recording;
+pub use timeline::Timeline;
 
 /// A process, and who it is in the scenario.
 #[derive(Clone, Debug)]
 struct Known {
     name: Arc<str>,
     role: Role,
+    offset_reset: Option<OffsetReset>,
+}
+
+/// Marks a command that sets or deletes committed offsets while it runs.
+#[derive(Clone, Debug)]
+struct OffsetReset {
+    /// `None` if it can affect any group.
+    group: Option<Arc<str>>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -50,6 +62,12 @@ enum Role {
     Other,
 }
 
+impl Role {
+    fn node_id(self) -> Option<i32> {
+        if let Role::Node(id) = self { Some(id) } else { None }
+    }
+}
+
 /// A client's process.
 #[derive(Clone, Copy, Debug)]
 struct ClientRole {
@@ -57,18 +75,6 @@ struct ClientRole {
     who: Who,
     /// The place of the client of which it is an instance; its own if it is the only one.
     of: usize,
-}
-
-/// What is known of a client of the scenario, or of one of its processes.
-#[derive(Clone, Debug)]
-struct ClientView {
-    name: String,
-    stats: ClientStats,
-    /// How many messages it has made, and in how many transactions.
-    made: u64,
-    transactions: u64,
-    /// What its group gave it.
-    owned: SortedSet<PartitionIndex>,
 }
 
 /// What a process wrote.
@@ -80,60 +86,33 @@ pub struct Console {
     pub stderr: String,
 }
 
-/// What is known of a run.
+/// The state of the cluster, and the subscribers to the events of a run.
 #[derive(Clone)]
 pub struct Observer {
     /// By the process's number.
     roles: Vec<Option<Known>>,
-    producers: Vec<String>,
-    /// Committed states by topic and partition.
-    pub partitions: SortedMap<(String, i32), PartitionState>,
-    /// How often one of them changed.
-    pub partition_changes: u64,
-    /// Grows with every change of `partitions` in a simulated run: also with deletions, and with a new controller.
-    pub(super) partitions_version: u64,
-    /// Those that had no leader when setting `min.insync.replicas` cleared their ELR and their last known leader. Kafka
-    /// elects nobody there without an unclean election (`scenarios/anomalies/A56.json`).
-    pub stranded: SortedSet<(String, i32)>,
-    /// The groups of which a coordinator told last that they prepare a rebalance.
-    pub rebalancing: SortedSet<String>,
+    /// Commands that take voters out of the quorum.
+    voters_leave: Vec<ProcId>,
+    /// Where 0.0 s is.
+    pub origin: SimTime,
+    pub cluster: ClusterState,
+    /// The events being dispatched; kept to reuse the allocation.
+    happened: Vec<Happened>,
+
+    // Subscribers.
+    /// The checkers, what was promised, and what was found.
+    pub judge: Judge,
+    pub clients: Clients,
+    pub timeline: Timeline,
+    pub coverage: Coverage,
+    /// What each process wrote.
+    pub consoles: Consoles,
+    /// Events of nodes since the last step that changed something: name and partition.
+    pub node_events: NodeEvents,
     /// The events after which a partition or a transaction may not recover by itself.
     pub(super) damage: DamageEvents,
     /// Recorded only if a script sets it.
     pub group_history: Option<Box<GroupHistory>>,
-    /// The clients and their processes, by name.
-    clients: Vec<ClientView>,
-    /// What each process wrote.
-    pub consoles: SortedMap<ProcId, Console>,
-    /// Events of nodes since the last step that changed something: name and partition.
-    pub node_events: SortedMap<String, BTreeSet<(&'static str, Option<String>)>>,
-    /// The nodes' processes, by id.
-    pub(super) nodes: SortedMap<i32, ProcId>,
-    /// The checkers, what was promised, and what was found.
-    pub judge: Judge,
-    /// Processes that set or delete offsets when they run: of a group, or of any.
-    resets: SortedMap<ProcId, Option<String>>,
-    /// The groups and transactional ids of the scenario: whose coordinators are told.
-    coordinated: Coordinated,
-    /// What consumers do with what they read.
-    pub processing: Processing,
-    /// Commands that take voters out of the quorum.
-    voters_leave: Vec<ProcId>,
-    /// What was reached.
-    pub coverage: Coverage,
-    /// What a class is told.
-    pub timeline: Vec<TimelineEntry>,
-    internal: Vec<InternalChanges>,
-    /// Where 0.0 s is.
-    pub origin: SimTime,
-    told: bool,
-    /// The warnings of each client since the last step that changed something: one that comes again and again is told
-    /// once.
-    warned: SortedSet<(String, String)>,
-    /// How many transactions each transactional id has committed.
-    commits: SortedMap<Arc<str>, u32>,
-    /// What is being heard; its memory is used again.
-    happened: Vec<Happened>,
     /// The clients' history for other checkers, if it is asked for.
     export: Option<Box<Export>>,
     /// Records the run, if a film is asked for.
@@ -144,55 +123,23 @@ pub struct Observer {
     pub witness: Option<Box<Witness>>,
 }
 
-fn heard(happened: &Happened, proc: ProcId, role: Role) -> Heard<'_> {
-    let node = if let Role::Node(id) = role { Some(id) } else { None };
-    let producer = if let Role::Client(role) = role { role.who.producer } else { None };
-    Heard { happened, proc: proc.0, node, producer, reader: matches!(role, Role::Reader) }
-}
-
 impl Observer {
     /// Of a scenario that has not begun.
     pub fn new(scenario: &Scenario) -> Observer {
-        let mut names = SortedSet::new();
-        for client in &scenario.clients {
-            names.insert(client.name.clone());
-            names.extend(client.processes());
-        }
-        let (made, transactions) = (0, 0);
-        let clients = names.into_iter().map(|name| ClientView {
-            name,
-            stats: ClientStats::default(),
-            made,
-            transactions,
-            owned: SortedSet::new(),
-        });
         Observer {
             roles: Vec::new(),
-            producers: super::build::producer_names(scenario),
-            partitions: SortedMap::new(),
-            stranded: SortedSet::new(),
-            rebalancing: SortedSet::new(),
+            voters_leave: Vec::new(),
+            origin: SimTime::ZERO,
+            cluster: ClusterState::default(),
+            happened: Vec::new(),
+            judge: Judge::new(scenario),
+            clients: Clients::new(scenario),
+            timeline: Timeline::new(scenario),
+            coverage: Coverage::default(),
+            consoles: Consoles::new(),
+            node_events: NodeEvents::new(),
             damage: DamageEvents::default(),
             group_history: None,
-            partition_changes: 0,
-            partitions_version: 0,
-            clients: clients.collect(),
-            consoles: SortedMap::new(),
-            node_events: SortedMap::new(),
-            nodes: SortedMap::new(),
-            judge: Judge::new(scenario),
-            resets: SortedMap::new(),
-            coordinated: Coordinated::of(scenario),
-            processing: Processing::default(),
-            voters_leave: Vec::new(),
-            coverage: Coverage::default(),
-            timeline: Vec::new(),
-            internal: Vec::new(),
-            origin: SimTime::ZERO,
-            told: false,
-            warned: SortedSet::new(),
-            commits: SortedMap::new(),
-            happened: Vec::new(),
             export: None,
             camera: Camera::default(),
             recordings: Vec::new(),
@@ -222,34 +169,35 @@ impl Observer {
         self.export = Some(Box::new(export));
     }
 
+    /// Returns when each send was acknowledged, in seconds. Empty unless the history is kept.
+    pub fn ack_seconds(&self) -> Vec<f64> {
+        self.export.as_ref().map_or_else(Vec::new, |export| export.ack_seconds(self.origin.0))
+    }
+
     /// The clients' history as EDN, if it was kept.
     pub fn take_history(&mut self) -> Option<String> {
         self.export.take().map(|export| export.into_edn(self.origin.0))
     }
 
-    fn client_place(&self, name: &str) -> Option<usize> {
-        self.clients.binary_search_by(|c| c.name.as_str().cmp(name)).ok()
-    }
-
     /// The counts of a client, or of one of its processes.
     pub fn stats(&self, name: &str) -> Option<&ClientStats> {
-        self.client_place(name).map(|at| &self.clients[at].stats)
+        self.clients.get(name).map(|client| &client.stats)
     }
 
     /// How many messages a producer's process has made.
     pub fn made(&self, process: &str) -> u64 {
-        self.client_place(process).map_or(0, |at| self.clients[at].made)
+        self.clients.get(process).map_or(0, |client| client.made)
     }
 
     /// How many transactions a process has begun.
     pub fn transactions(&self, process: &str) -> u64 {
-        self.client_place(process).map_or(0, |at| self.clients[at].transactions)
+        self.clients.get(process).map_or(0, |client| client.transactions)
     }
 
     /// Whether a group gave a partition to a consumer's process.
     pub fn owns(&self, process: &str, topic: &str, partition: i32) -> bool {
-        let known = self.client_place(process).zip(self.judge.find(topic, partition));
-        known.is_some_and(|(at, place)| self.clients[at].owned.contains(&place))
+        let known = self.clients.get(process).zip(self.judge.find(topic, partition));
+        known.is_some_and(|(client, place)| client.owned.contains(&place))
     }
 
     /// Virtual time of the scenario, in seconds.
@@ -261,257 +209,33 @@ impl Observer {
     pub fn begin(&mut self, origin: SimTime) {
         self.origin = origin;
         self.judge.begin(origin);
-        self.told = true;
+        self.timeline.begin(origin);
         if let Some(reel) = self.camera.reel() {
             reel.begin(origin);
         }
     }
 
-    /// Takes what happened, up to now. Whether anything did.
-    pub fn observe(&mut self, world: &mut World) -> bool {
-        let any = self.hear_all(world);
-        self.pass_to(world.now());
-        any
-    }
-
     /// What is processed by now counts.
     #[inline]
     pub fn pass_to(&mut self, now: SimTime) {
-        if self.processing.due().is_some_and(|due| due <= now.0) {
-            self.count_processed(now);
-        }
+        self.clients.count_processed_until(now);
     }
 
-    #[inline(never)]
-    fn count_processed(&mut self, now: SimTime) {
-        let (clients, roles) = (&mut self.clients, &self.roles);
-        self.processing.pass_to(now.0, |place, count| {
-            clients[place].stats.processed += count;
-            let of = roles.iter().flatten().find_map(|known| match known.role {
-                Role::Client(role) if role.who.place == place => Some(role.of),
-                _ => None,
-            });
-            if let Some(of) = of.filter(|of| *of != place) {
-                clients[of].stats.processed += count;
-            }
-        });
+    /// A line of the timeline.
+    pub fn tell(&mut self, at: SimTime, who: &str, text: String, tone: Tone) {
+        let first = self.timeline.entries.len();
+        self.timeline.push(at, who, text, tone);
+        self.film_entries(at, first);
+    }
+
+    /// From here on a warning that was told before is news again.
+    pub fn forget_warnings(&mut self) {
+        self.timeline.forget_warnings();
     }
 
     /// The place of a partition in the history, if it has one.
     pub fn place(&self, topic: &str, partition: i32) -> Option<PartitionIndex> {
         self.judge.find(topic, partition)
-    }
-
-    fn hear_all(&mut self, world: &mut World) -> bool {
-        // Most steps of the world tell nothing.
-        let any = world.has_happened();
-        if let Some((proc, at)) = world.traffic().of
-            && self.hear_traffic(world, proc, at)
-        {
-            world.forget_traffic();
-        }
-        if world.has_happened() {
-            self.hear_happened(world);
-        }
-        if self.judge.compare_isrs(Nodes { world, procs: &self.nodes }) {
-            self.settle(world.now());
-        }
-        if let Some(reel) = self.camera.reel() {
-            reel.silence();
-        }
-        any
-    }
-
-    #[inline(never)]
-    fn hear_happened(&mut self, world: &mut World) {
-        let mut happened = std::mem::take(&mut self.happened);
-        world.swap_happened(&mut happened);
-        for one in &happened {
-            self.hear(Some(world), one);
-        }
-        self.happened = happened;
-    }
-
-    /// Takes what happened in another world than the simulated one, into which nobody can look.
-    pub fn hear_outside(&mut self, happened: &Happened) {
-        self.judge.on_real_nodes();
-        self.hear(None, happened);
-        self.pass_to(happened.at);
-    }
-
-    /// Hears what goes on all the time: it is checked and counted, and is no line of the timeline. Whether it did:
-    /// whoever keeps more of a run gets every event by itself.
-    #[inline(always)]
-    fn hear_traffic(&mut self, world: &World, proc: ProcId, at: SimTime) -> bool {
-        if !self.recordings.is_empty() || self.camera.reel().is_some() || self.witness.is_some() {
-            return false;
-        }
-        self.judge.set_time(at);
-        match self.roles.get(proc.0 as usize) {
-            Some(&Some(Known { role: Role::Node(id), .. })) => {
-                for event in world.traffic().of_node() {
-                    self.coverage.kind(event.into());
-                    if self.judge.replication(Nodes { world, procs: &self.nodes }, id, event) {
-                        self.settle(at);
-                    }
-                }
-            }
-            Some(&Some(Known { role: Role::Client(role), .. })) => {
-                for event in world.traffic().of_client() {
-                    self.check_and_count(at, role, event);
-                }
-                self.settle(at);
-            }
-            _ => return false,
-        }
-        true
-    }
-
-    #[inline(never)]
-    fn hear(&mut self, world: Option<&World>, happened: &Happened) {
-        let Happened { at, proc, what, .. } = happened;
-        self.judge.set_time(*at);
-        let known = proc.and_then(|p| Some((p, self.roles.get(p.0 as usize)?.clone()?)));
-        let Some((proc, Known { name, role })) = known else {
-            // What the network does is told by the step that does it.
-            return;
-        };
-        if !self.recordings.is_empty() {
-            let node = if let Role::Node(id) = role { Some(id) } else { None };
-            self.recordings.iter_mut().for_each(|recording| recording.hear(*at, &name, node, what));
-        }
-        if let Some(reel) = self.camera.reel() {
-            reel.hear(heard(happened, proc, role));
-        }
-        if let (Some(witness), What::Client(event)) = (&mut self.witness, what) {
-            witness.hear(*at, proc, matches!(role, Role::Other), event);
-        }
-        if let Some(history) = &mut self.group_history {
-            history.record(world, happened, &name, &self.partitions);
-        }
-        if let (
-            What::Proc(ProcEvent::Wiped | ProcEvent::Restored { .. }) | What::BitFlipped { .. },
-            Role::Node(id),
-        ) = (what, role)
-        {
-            self.damage.disk_lost(id);
-        }
-        match (what, role) {
-            (What::Node(event), Role::Node(id)) => match world {
-                Some(world) => self.node_event(world, *at, proc, &name, id, event),
-                None => self.tell_node_event(*at, &name, event),
-            },
-            (What::Client(event), Role::Client(role)) => self.client_event(*at, &name, role, event),
-            (What::Client(event), Role::Reader) => self.reader_event(*at, event),
-            (What::Client(event), Role::Other) => self.judge.command_event(event),
-            (What::Stdout(text), _) => self.consoles.entry(proc).or_default().stdout.push_str(text),
-            (What::Stderr(text), _) => self.consoles.entry(proc).or_default().stderr.push_str(text),
-            (What::Proc(event), role) => {
-                self.resetting(proc, event);
-                self.proc_event(world, *at, &name, role, event);
-            }
-            (What::BitFlipped { path, text }, role) => {
-                if let Role::Node(id) = role {
-                    self.judge.bit_flipped(id, path);
-                }
-                self.tell(*at, &name, text.clone(), Tone::Bad);
-            }
-            (What::Disk(text), _) => self.tell(*at, &name, text.clone(), Tone::Bad),
-            (What::Clock(text), _) => {
-                self.judge.settings.clock_changed = true;
-                self.tell(*at, &name, text.clone(), Tone::Plain);
-            }
-            _ => {}
-        }
-    }
-
-    /// While a process runs that sets offsets, somebody has asked for that.
-    fn resetting(&mut self, proc: ProcId, event: &ProcEvent) {
-        let Some(group) = self.resets.get(&proc) else { return };
-        match event {
-            ProcEvent::Started { .. } => self.judge.groups.reset_begins(proc, group.as_deref()),
-            ProcEvent::Killed
-            | ProcEvent::Exited { .. }
-            | ProcEvent::Halted { .. }
-            | ProcEvent::PowerLost { .. } => self.judge.groups.reset_ends(proc),
-            _ => {}
-        }
-    }
-
-    fn proc_event(&mut self, world: Option<&World>, at: SimTime, name: &str, role: Role, event: &ProcEvent) {
-        if !matches!(role, Role::Reader | Role::Other) {
-            self.coverage.process(name, event);
-        }
-        if let Role::Node(id) = role {
-            let proc = self.nodes.get(&id).copied();
-            let lied = world.zip(proc).is_some_and(|(world, proc)| world.has_lied(world.host_of(proc)));
-            self.judge.node_process(id, event, lied);
-        }
-        if let Role::Client(role) = role
-            && matches!(event, ProcEvent::Killed | ProcEvent::Exited { .. } | ProcEvent::PowerLost { .. })
-        {
-            if let Some(export) = &mut self.export {
-                export.gone(at.0, role.who.place);
-            }
-            // What was done until then was done.
-            self.pass_to(at);
-            self.processing.gone(role.who.place);
-            self.judge.client_gone(role.who.place);
-            self.clients[role.who.place].owned.clear();
-        }
-        if let (Role::Client(role), ProcEvent::Killed | ProcEvent::Started { .. }) = (role, event) {
-            // Who was started again has its time before it.
-            self.each_stats(role, |s| (s.started, s.killed) = (true, matches!(event, ProcEvent::Killed)));
-        }
-        if let (Role::Client(role), ProcEvent::OpenFailed { why }) = (role, event) {
-            self.each_stats(role, |s| s.ended = Some(why.clone()));
-        }
-        if let (Role::Client(role), ProcEvent::Started { .. }, Some(export)) = (role, event, &mut self.export)
-        {
-            export.started(at.0, role.who.place);
-        }
-        let tone = match event {
-            ProcEvent::Killed
-            | ProcEvent::Halted { .. }
-            | ProcEvent::PowerLost { .. }
-            | ProcEvent::OpenFailed { .. } => Tone::Bad,
-            ProcEvent::Started { .. } => return,
-            _ => Tone::Plain,
-        };
-        if !matches!(role, Role::Reader | Role::Other) {
-            self.tell(at, name, event.to_string(), tone);
-        }
-    }
-
-    fn node_event(&mut self, world: &World, at: SimTime, proc: ProcId, name: &str, id: i32, event: &Event) {
-        self.coverage.node(id, event);
-        let (past, gone) = self.judge.speaks_of(id, event);
-        if let Some(topic) = gone {
-            self.topic_gone(&topic);
-        }
-        if let Event::LogStartOffsetAdvanced { partition, from, to, expired: true } = event
-            && let Some(place) = self.judge.find(&partition.topic, partition.partition)
-        {
-            self.processing.expire(place, self.judge.messages_between(place, *from, *to));
-        }
-        // Nobody expects anything of the replicas of a topic that is gone.
-        if !past {
-            self.judge.node_event(Nodes { world, procs: &self.nodes }, id, event);
-            self.metadata_event(at, world, proc, name, event);
-        }
-        self.tell_node_event(at, name, event);
-        self.settle(at);
-    }
-
-    fn tell_node_event(&mut self, at: SimTime, name: &str, event: &Event) {
-        // What has no name goes on all the time, and is not told either.
-        let Some((kind, partition)) = narrator::named(event) else { return };
-        self.node_events.entry(name.to_owned()).or_default().insert((kind, partition));
-        if let Some((topic, reason)) = narrator::internal_change(event) {
-            self.tell_internal(at, name, &topic, reason);
-        } else if let Some((text, tone)) = narrator::node_event(event) {
-            self.tell_unless_routine(at, name, event, text, tone);
-        }
     }
 
     /// The log of a partition's leader holds this now: as if the reader at the end had read it.
@@ -533,7 +257,7 @@ impl Observer {
             let Some(Known { role: Role::Client(role), .. }) = self.roles[at] else { continue };
             let Some(producer) = role.who.producer else { continue };
             let (lost, duplicated) = self.judge.lost_and_duplicated(producer);
-            self.each_stats(role, |s| {
+            self.clients.each_stats(role, |s| {
                 s.lost += lost;
                 s.duplicated += duplicated;
             });

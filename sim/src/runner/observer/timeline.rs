@@ -1,16 +1,38 @@
 //! The timeline: what a class is told, with what comes again and again told once.
 
 use std::cmp::Ordering;
+use std::sync::Arc;
 
 use broker_core::event::Event;
 use reports::{TimelineEntry, Tone};
+use wire::sorted::{SortedMap, SortedSet};
 
-use super::Observer;
-use crate::world::SimTime;
+use super::Role;
+use super::subscriber::{Observed, Subscriber};
+use crate::runner::groups::Coordinated;
+use crate::runner::narrator;
+use crate::scenario::Scenario;
+use crate::world::{ProcEvent, SimTime, What};
+
+/// The timeline of a run, and the state that suppresses repeated entries.
+#[derive(Clone)]
+pub struct Timeline {
+    pub entries: Vec<TimelineEntry>,
+    /// The start of the first step. While it is `None`, the cluster is starting and entries are dropped.
+    origin: Option<SimTime>,
+    /// The groups and transactional ids of the scenario: whose coordinators are told.
+    coordinated: Coordinated,
+    internal: Vec<InternalChanges>,
+    /// The warnings of each client since the last step that changed something: one that comes again and again is told
+    /// once.
+    warned: SortedSet<(String, String)>,
+    /// How many transactions each transactional id has committed.
+    commits: SortedMap<Arc<str>, u32>,
+}
 
 /// Partitions of a coordinators' topic that changed at one instant for one reason, and their line in the timeline.
 #[derive(Clone, Debug)]
-pub(super) struct InternalChanges {
+struct InternalChanges {
     at: SimTime,
     topic: String,
     reason: &'static str,
@@ -32,31 +54,91 @@ fn shortened(mut text: String) -> String {
     text
 }
 
-impl Observer {
-    /// A line of the timeline.
-    pub fn tell(&mut self, at: SimTime, who: &str, text: String, tone: Tone) {
-        if self.told {
-            if let Some(reel) = self.camera.reel() {
-                reel.line(at, who, tone, self.timeline.len());
+impl Subscriber for Timeline {
+    fn on_event(&mut self, event: &Observed<'_>) {
+        let (at, name) = (event.happened.at, &*event.process.name);
+        let entry = match (&event.happened.what, event.process.role) {
+            (What::Node(node_event), Role::Node(_)) => return self.push_node_event(event, node_event),
+            (What::Client(client_event), Role::Client(_)) => narrator::client_event(client_event)
+                .filter(|(text, _)| self.warned.insert((name.to_owned(), text.clone()))),
+            (What::Proc(proc_event), Role::Node(_) | Role::Client(_)) => {
+                process_tone(proc_event).map(|tone| (proc_event.to_string(), tone))
             }
-            self.timeline.push(TimelineEntry {
-                at_seconds: self.seconds(at),
-                who: shortened(who.to_owned()),
-                text: if matches!(tone, Tone::Plain | Tone::Bad) { shortened(text) } else { text },
-                tone,
-            });
+            (What::BitFlipped { text, .. } | What::Disk(text), _) => Some((text.clone(), Tone::Bad)),
+            (What::Clock(text), _) => Some((text.clone(), Tone::Plain)),
+            _ => None,
+        };
+        if let Some((text, tone)) = entry {
+            self.push(at, name, text, tone);
+        }
+    }
+}
+
+/// Returns `None` if the event gets no entry.
+fn process_tone(event: &ProcEvent) -> Option<Tone> {
+    match event {
+        ProcEvent::Killed
+        | ProcEvent::Halted { .. }
+        | ProcEvent::PowerLost { .. }
+        | ProcEvent::OpenFailed { .. } => Some(Tone::Bad),
+        ProcEvent::Started { .. } => None,
+        _ => Some(Tone::Plain),
+    }
+}
+
+impl Timeline {
+    pub(super) fn new(scenario: &Scenario) -> Timeline {
+        Timeline {
+            entries: Vec::new(),
+            origin: None,
+            coordinated: Coordinated::of(scenario),
+            internal: Vec::new(),
+            warned: SortedSet::new(),
+            commits: SortedMap::new(),
+        }
+    }
+
+    pub(super) fn begin(&mut self, origin: SimTime) {
+        self.origin = Some(origin);
+    }
+
+    /// Adds an entry and returns its index, or `None` before the first step.
+    pub(super) fn push(&mut self, at: SimTime, who: &str, text: String, tone: Tone) -> Option<usize> {
+        let origin = self.origin?;
+        self.entries.push(TimelineEntry {
+            at_seconds: (at.0 as f64 - origin.0 as f64) / 1e9,
+            who: shortened(who.to_owned()),
+            text: if matches!(tone, Tone::Plain | Tone::Bad) { shortened(text) } else { text },
+            tone,
+        });
+        Some(self.entries.len() - 1)
+    }
+
+    fn push_node_event(&mut self, observed: &Observed<'_>, event: &Event) {
+        let (at, name) = (observed.happened.at, &*observed.process.name);
+        if let Event::CoordinatorLoaded { partition, .. } = event
+            && observed.is_checked()
+        {
+            let topic = partition.topic.to_string();
+            let count =
+                observed.cluster.partitions.range((topic.clone(), 0)..=(topic, i32::MAX)).len() as i32;
+            for text in self.coordinated.by(partition, count) {
+                self.push(at, name, text, Tone::Plain);
+            }
+        }
+        // Events without a name are too frequent for the timeline.
+        if narrator::named(event).is_none() {
+            return;
+        }
+        if let Some((topic, reason)) = narrator::internal_change(event) {
+            self.tell_internal(at, name, &topic, reason);
+        } else if let Some((text, tone)) = narrator::node_event(event) {
+            self.tell_unless_routine(at, name, event, text, tone);
         }
     }
 
     /// A program that copies for a day commits a transaction each second: the first ones are told.
-    pub(super) fn tell_unless_routine(
-        &mut self,
-        at: SimTime,
-        who: &str,
-        event: &Event,
-        mut text: String,
-        tone: Tone,
-    ) {
+    fn tell_unless_routine(&mut self, at: SimTime, who: &str, event: &Event, mut text: String, tone: Tone) {
         if let Event::TransactionStateChanged { transactional_id, to: "CompleteCommit", .. } = event {
             let commits = self.commits.entry(transactional_id.clone()).or_default();
             *commits += 1;
@@ -66,12 +148,12 @@ impl Observer {
                 Ordering::Greater => return,
             }
         }
-        self.tell(at, who, text, tone);
+        self.push(at, who, text, tone);
     }
 
     /// A coordinators' topic has many partitions that change together: they are one line of the timeline.
-    pub(super) fn tell_internal(&mut self, at: SimTime, who: &str, topic: &str, reason: &'static str) {
-        if !self.told {
+    fn tell_internal(&mut self, at: SimTime, who: &str, topic: &str, reason: &'static str) {
+        if self.origin.is_none() {
             return;
         }
         let text = |count: u32| {
@@ -82,35 +164,15 @@ impl Observer {
         let known = self.internal.iter_mut().find(|known| known.topic == topic && known.reason == reason);
         if let Some(known) = known {
             known.count += 1;
-            self.timeline[known.line].text = text(known.count);
+            self.entries[known.line].text = text(known.count);
             return;
         }
-        let line = self.timeline.len();
+        let line = self.entries.len();
         self.internal.push(InternalChanges { at, topic: topic.to_owned(), reason, count: 1, line });
-        self.tell(at, who, text(1), Tone::Plain);
+        self.push(at, who, text(1), Tone::Plain);
     }
 
-    /// From here on a warning that was told before is news again.
-    pub fn forget_warnings(&mut self) {
+    pub(super) fn forget_warnings(&mut self) {
         self.warned.clear();
-    }
-
-    /// What checkers have found since the last call is told.
-    #[inline]
-    pub(super) fn settle(&mut self, at: SimTime) {
-        if self.judge.is_broken() {
-            let known = self.judge.settle(at);
-            self.tell_findings(at, known);
-        }
-    }
-
-    /// The findings from one on are new: each is a line of the timeline.
-    #[cold]
-    #[inline(never)]
-    pub(super) fn tell_findings(&mut self, at: SimTime, from: usize) {
-        for new in from..self.judge.findings.len() {
-            let text = self.judge.findings[new].headline();
-            self.tell(at, "checker", text, Tone::Bad);
-        }
     }
 }

@@ -2,7 +2,7 @@
 
 use super::Form;
 use crate::problem::Problem;
-use crate::scenario::shape::{Field, Object, Shape, opt, req};
+use crate::scenario::shape::{Field, Object, ObjectId, Shape, opt, req};
 use crate::scenario::tree::Tree;
 use crate::scenario::units::{Duration, DurationRange};
 use crate::scenario::{Verb, read};
@@ -15,6 +15,7 @@ pub(super) static CHAOS: Form = Form {
 };
 
 const CHAOS_SHAPE: Shape = Shape::Object(&Object {
+    id: ObjectId::Chaos,
     name: "chaos",
     doc: "Random faults, drawn from the seed. They never break what keep names.",
     fields: &[
@@ -23,6 +24,7 @@ const CHAOS_SHAPE: Shape = Shape::Object(&Object {
         opt(
             "faults",
             Shape::Object(&Object {
+                id: ObjectId::FaultWeights,
                 name: "fault weights",
                 doc: "How often each kind is drawn, relative to the others. faults.md describes the kinds.",
                 fields: &CHAOS_KINDS,
@@ -32,6 +34,7 @@ const CHAOS_SHAPE: Shape = Shape::Object(&Object {
         opt(
             "keep",
             Shape::Object(&Object {
+                id: ObjectId::ChaosKeep,
                 name: "what chaos keeps",
                 doc: "The faults never break this, not even for a moment.",
                 fields: &[

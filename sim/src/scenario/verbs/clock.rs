@@ -3,7 +3,7 @@
 use super::Form;
 use crate::problem::Problem;
 use crate::scenario::names::{Names, WHO, who};
-use crate::scenario::shape::{Object, Shape, opt, req};
+use crate::scenario::shape::{Object, ObjectId, Shape, opt, req};
 use crate::scenario::tree::Tree;
 use crate::scenario::{Verb, Who, read, units};
 
@@ -28,6 +28,7 @@ pub struct Clock {
 }
 
 const CLOCK_SHAPE: Shape = Shape::Object(&Object {
+    id: ObjectId::ClockChange,
     name: "a clock change",
     doc: "Changes the wall clock only. The monotonic clock stays right.",
     fields: &[

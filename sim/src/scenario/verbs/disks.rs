@@ -4,7 +4,7 @@ use super::Form;
 use crate::problem::Problem;
 use crate::scenario::names::{Names, WHO, one_node};
 use crate::scenario::nearest::suggestion;
-use crate::scenario::shape::{Object, Shape, opt, req};
+use crate::scenario::shape::{Object, ObjectId, Shape, opt, req};
 use crate::scenario::tree::Tree;
 use crate::scenario::values::partition_of;
 use crate::scenario::{After, Duration, DurationRange, FaultKind, Rot, Verb, Who, read, same_dir, units};
@@ -102,6 +102,7 @@ pub enum Source {
 }
 
 const SNAPSHOT_SHAPE: Shape = Shape::Object(&Object {
+    id: ObjectId::Snapshot,
     name: "a snapshot",
     doc: "A copy of the files that are now on a node's disk.",
     fields: &[
@@ -111,6 +112,7 @@ const SNAPSHOT_SHAPE: Shape = Shape::Object(&Object {
 });
 
 const RESTORE_SHAPE: Shape = Shape::Object(&Object {
+    id: ObjectId::Restore,
     name: "a restored disk",
     doc: "The new content is either a snapshot, or a copy of a node's disk.",
     fields: &[
@@ -121,6 +123,7 @@ const RESTORE_SHAPE: Shape = Shape::Object(&Object {
 });
 
 const DISK_SHAPE: Shape = Shape::Object(&Object {
+    id: ObjectId::DiskFault,
     name: "a disk fault",
     doc: "It lasts until the fault \"none\" or a heal of \"everything\".",
     fields: &[

@@ -17,11 +17,12 @@ pub use disks::{DiskFault, Restore, Snapshot, Source};
 pub use expect::{Expect, ExpectField, Quantile, Subject, Want};
 pub use network::{Cut, Heal, Link, NamesFault};
 pub use repeat::Repeat;
+pub use reports::VerbKind;
 
 use super::names::Names;
 use super::shape::{Field, Shape, opt};
 use super::tree::Tree;
-use super::{DurationRange, Unsynced, Who};
+use super::{Duration, DurationRange, Unsynced, Who};
 use crate::problem::Problem;
 
 /// What a step does.
@@ -74,37 +75,47 @@ pub enum Verb {
 }
 
 impl Verb {
-    /// How a file has it.
-    pub fn form(&self) -> &'static Form {
+    /// Returns the verb without its arguments.
+    pub fn kind(&self) -> VerbKind {
         match self {
-            Verb::Wait(_) => &processes::WAIT,
-            Verb::Command(_) => &command::COMMAND,
-            Verb::Type(_) => &command::TYPE,
-            Verb::Kill(_) => &processes::KILL,
-            Verb::Stop(..) => &processes::STOP,
-            Verb::PowerOff(..) => &processes::POWER_OFF,
-            Verb::Pause(_) => &processes::PAUSE,
-            Verb::Resume(_) => &processes::RESUME,
-            Verb::Start(_) => &processes::START,
-            Verb::Wipe(_) => &disks::WIPE,
-            Verb::Snapshot(_) => &disks::SNAPSHOT,
-            Verb::Restore(_) => &disks::RESTORE,
-            Verb::Cut(_) => &network::CUT,
-            Verb::Reset(_) => &network::RESET,
-            Verb::Heal(_) => &network::HEAL,
-            Verb::Link(_) => &network::LINK,
-            Verb::Names(_) => &network::NAMES,
-            Verb::Disk(_) => &disks::DISK,
-            Verb::Clock(_) => &clock::CLOCK,
-            Verb::Chaos(_) => &chaos::CHAOS,
-            Verb::Expect(_) => &expect::EXPECT,
-            Verb::Repeat(_) => &repeat::REPEAT,
+            Verb::Wait(_) => VerbKind::Wait,
+            Verb::Command(_) => VerbKind::Command,
+            Verb::Type(_) => VerbKind::Type,
+            Verb::Kill(_) => VerbKind::Kill,
+            Verb::Stop(..) => VerbKind::Stop,
+            Verb::PowerOff(..) => VerbKind::PowerOff,
+            Verb::Pause(_) => VerbKind::Pause,
+            Verb::Resume(_) => VerbKind::Resume,
+            Verb::Start(_) => VerbKind::Start,
+            Verb::Wipe(_) => VerbKind::Wipe,
+            Verb::Snapshot(_) => VerbKind::Snapshot,
+            Verb::Restore(_) => VerbKind::Restore,
+            Verb::Cut(_) => VerbKind::Cut,
+            Verb::Reset(_) => VerbKind::Reset,
+            Verb::Heal(_) => VerbKind::Heal,
+            Verb::Link(_) => VerbKind::Link,
+            Verb::Names(_) => VerbKind::Names,
+            Verb::Disk(_) => VerbKind::Disk,
+            Verb::Clock(_) => VerbKind::Clock,
+            Verb::Chaos(_) => VerbKind::Chaos,
+            Verb::Expect(_) => VerbKind::Expect,
+            Verb::Repeat(_) => VerbKind::Repeat,
         }
     }
 
     /// The word in the file.
     pub fn word(&self) -> &'static str {
-        self.form().word()
+        self.kind().word()
+    }
+
+    /// Returns the command line, if this is a `command`.
+    pub fn command_line(&self) -> Option<&str> {
+        if let Verb::Command(command) = self { Some(&command.line) } else { None }
+    }
+
+    /// Returns the time limit of an `expect`, if it has one.
+    pub fn within_mut(&mut self) -> Option<&mut Duration> {
+        if let Verb::Expect(expect) = self { expect.within.as_mut() } else { None }
     }
 }
 
@@ -195,3 +206,14 @@ pub(super) static VERB_KEYS: [Field; 22] = {
     }
     keys
 };
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn verb_kinds_match_the_format_in_order() {
+        let kinds: Vec<&str> = VerbKind::ALL.iter().map(|kind| kind.word()).collect();
+        assert_eq!(kinds, VERBS.map(Form::word));
+    }
+}

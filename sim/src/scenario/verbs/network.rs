@@ -3,7 +3,7 @@
 use super::Form;
 use crate::problem::Problem;
 use crate::scenario::names::{Names, SIDE, not_itself, side};
-use crate::scenario::shape::{Object, Shape, opt, req};
+use crate::scenario::shape::{Object, ObjectId, Shape, opt, req};
 use crate::scenario::tree::Tree;
 use crate::scenario::values::{TAIL, direction_of, link_settings};
 use crate::scenario::{Direction, LinkSettings, Verb, Who};
@@ -114,6 +114,7 @@ pub struct NamesFault {
 const BETWEEN: Shape = Shape::Pair(&SIDE);
 
 const CUT_SHAPE: Shape = Shape::Object(&Object {
+    id: ObjectId::Cut,
     name: "a cut",
     doc: "Between two sets of nodes and clients. \"lab\" is the host that runs commands, \"rest\" is \
           all other hosts.",
@@ -131,6 +132,7 @@ const CUT_SHAPE: Shape = Shape::Object(&Object {
 });
 
 const RESET_SHAPE: Shape = Shape::Object(&Object {
+    id: ObjectId::Reset,
     name: "a reset",
     doc: "Between two sets of nodes and clients. \"lab\" is the host that runs commands, \"rest\" is \
           all other hosts.",
@@ -138,6 +140,7 @@ const RESET_SHAPE: Shape = Shape::Object(&Object {
 });
 
 const LINK_SHAPE: Shape = Shape::Object(&Object {
+    id: ObjectId::Link,
     name: "a link",
     doc: "The change lasts until a link step with \"default\": true.",
     fields: &[
@@ -162,6 +165,7 @@ const LINK_SHAPE: Shape = Shape::Object(&Object {
 });
 
 const NAMES_SHAPE: Shape = Shape::Object(&Object {
+    id: ObjectId::NamesFault,
     name: "a fault of name resolution",
     doc: "Existing connections are not affected. New ones fail.",
     fields: &[

@@ -3,7 +3,7 @@
 use super::Form;
 use crate::problem::Problem;
 use crate::scenario::names::{Names, WHO, whom};
-use crate::scenario::shape::{Object, Shape, opt, req};
+use crate::scenario::shape::{Object, ObjectId, Shape, opt, req};
 use crate::scenario::step::{STEP, steps};
 use crate::scenario::tree::Tree;
 use crate::scenario::{Step, Verb, Who, read};
@@ -29,6 +29,7 @@ pub struct Repeat {
 }
 
 static REPEATED: Object = Object {
+    id: ObjectId::Repeat,
     name: "a repetition",
     doc: "A repetition has either times, or each and as.",
     fields: &[

@@ -34,7 +34,7 @@ use wire::{ErrorCode, Uuid};
 use super::{GroupShard, Later};
 use crate::config::{Dynamic, NodeConfig};
 use crate::coordinator::runtime::{Records, ShardCx};
-use crate::event::{Event, GroupAssignment, TopicPartition};
+use crate::event::{Event, GroupAssignment, SESSION_EXPIRED, TopicPartition};
 use crate::metadata::{MetadataImage, ResourceType};
 use assignor::{Assignor, Partitions};
 use reconcile::Owned;
@@ -338,7 +338,7 @@ fn take_late(group: &mut ConsumerGroup, now: Instant) -> Vec<(Arc<str>, &'static
     };
     take(&mut group.soft.syncs, "it did not ask for its assignment in time");
     take(&mut group.soft.joins, "it did not join again in time");
-    take(&mut group.soft.sessions, "session expired");
+    take(&mut group.soft.sessions, SESSION_EXPIRED);
     group.soft.revocations.retain(|member, (epoch, at)| {
         let waits = |m: &Member| m.state == state::MemberState::Unrevoked && m.epoch == *epoch;
         if *at <= now && members.get(member).is_some_and(waits) {

@@ -2,9 +2,10 @@
 
 use super::{ExpectField, Subject};
 use crate::scenario::names::{REFERENCE, WHO};
-use crate::scenario::shape::{Object, Shape, opt, req};
+use crate::scenario::shape::{Object, ObjectId, Shape, opt, req};
 
 const BOUNDS: Object = Object {
+    id: ObjectId::Bounds,
     name: "bounds",
     doc: "A lower bound, an upper bound, or both; or a value that is not allowed.",
     fields: &[
@@ -20,6 +21,7 @@ const NUMBER: Shape = Shape::Either(
 );
 
 const TIME_BOUNDS: Object = Object {
+    id: ObjectId::TimeBounds,
     name: "bounds of time",
     doc: "A lower bound, an upper bound, or both; or a value that is not allowed.",
     fields: &[
@@ -42,6 +44,7 @@ const TIMES: Shape = Shape::Either(
 const PER_SECOND: Shape = Shape::Either(&[Shape::Number, Shape::Rate], "a rate such as \"90/s\"");
 
 const RATE: Shape = Shape::Object(&Object {
+    id: ObjectId::Rate,
     name: "a rate over a window",
     doc: "A rate is measured over a window of time. The last step that changed something must be \
           before the window.",
@@ -54,6 +57,7 @@ const RATE: Shape = Shape::Object(&Object {
 });
 
 const NOT: Object = Object {
+    id: ObjectId::Negation,
     name: "a negation",
     doc: "Any value except this one.",
     fields: &[req("not", Shape::Json, "Any value except this one.")],
@@ -70,6 +74,7 @@ const LEADER: Shape = Shape::Either(
 );
 
 const HAS_LACKS: Object = Object {
+    id: ObjectId::HasLacks,
     name: "has and lacks",
     doc: "The set must have some members, and must not have others.",
     fields: &[
@@ -131,6 +136,7 @@ pub(super) fn expectation_fields(subject: &Subject) -> &'static [ExpectField] {
 }
 
 pub(in crate::scenario) const EXPECT: Shape = Shape::Object(&Object {
+    id: ObjectId::Expectation,
     name: "an expectation",
     doc: "One subject (partition to violation) and its fields. All fields must hold at the same moment.",
     fields: &[
@@ -183,6 +189,7 @@ pub(in crate::scenario) const EXPECT: Shape = Shape::Object(&Object {
         opt(
             "latency",
             Shape::Object(&Object {
+                id: ObjectId::Latencies,
                 name: "latencies",
                 doc: "Time from send to acknowledgement. A plain duration is the highest allowed value.",
                 fields: &[

@@ -9,7 +9,7 @@ use std::ops::Range;
 use wire::sorted::SortedMap;
 
 use super::Form;
-use crate::checkers;
+use crate::checker_names::{Checker, HISTORY_ANOMALIES};
 use crate::problem::Problem;
 use crate::scenario::names::{Names, who};
 use crate::scenario::nearest::suggestion;
@@ -128,8 +128,8 @@ pub enum Want {
 
 /// Refuses a name that no checker gives, neither in a run nor of a history.
 pub(in crate::scenario) fn checker_name(name: &str, span: &Range<usize>) -> Result<(), Problem> {
-    let mut known: Vec<&str> = checkers::Checker::ALL.iter().map(|checker| checker.name()).collect();
-    let of_histories = checkers::jepsen::NAMES.iter().map(|(name, _)| *name);
+    let mut known: Vec<&str> = Checker::ALL.iter().map(|checker| checker.name()).collect();
+    let of_histories = HISTORY_ANOMALIES.iter().map(|(name, _)| *name);
     of_histories.for_each(|name| {
         if !known.contains(&name) {
             known.push(name)

@@ -9,8 +9,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use reports::{RunReport, Verdict};
 
-use super::catalogue::{CATALOGUE, Entry, UNPROVEN};
-use super::{Mutant, addition};
+use crate::mutants::catalogue::{CATALOGUE, Entry, UNPROVEN};
+use crate::mutants::{Mutant, addition};
 use crate::runner::{self, RunOptions};
 use crate::scenario::{self, Scenario};
 

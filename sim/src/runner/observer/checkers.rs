@@ -1,0 +1,101 @@
+//! Subscribes the checkers, and the evidence for exemptions from liveness.
+
+use broker_core::event::Event;
+use client::ClientEvent;
+
+use super::subscriber::{ClusterChange, Observed, Subscriber};
+use super::{ClientRole, Role};
+use crate::checkers::judge::{Judge, Nodes};
+use crate::runner::damage::DamageEvents;
+use crate::runner::group_history::GroupHistory;
+use crate::world::{ProcEvent, SimTime, What};
+
+impl Subscriber for Judge {
+    fn on_event(&mut self, event: &Observed<'_>) {
+        match (&event.happened.what, event.process.role) {
+            (What::Node(node_event), Role::Node(id)) => {
+                if let Some(world) = event.world.filter(|_| !event.of_deleted_topic) {
+                    self.node_event(Nodes { world, procs: &event.cluster.nodes }, id, node_event);
+                }
+            }
+            (What::Client(client_event), Role::Reader) => self.reader_event(client_event),
+            (What::Client(client_event), Role::Other) => self.command_event(client_event),
+            (What::Proc(proc_event), _) => check_process_event(self, event, proc_event),
+            (What::BitFlipped { path, .. }, Role::Node(id)) => self.bit_flipped(id, path),
+            (What::Clock(_), _) => self.settings.clock_changed = true,
+            _ => {}
+        }
+    }
+
+    #[inline(always)]
+    fn on_client_event(&mut self, _: SimTime, client: ClientRole, event: &ClientEvent) {
+        self.client_event(client.who, event);
+    }
+
+    fn on_change(&mut self, change: &ClusterChange<'_>) {
+        match change {
+            ClusterChange::Committed(at, update) => {
+                self.changed(*at, update.partition, update.before, update.after);
+            }
+            ClusterChange::Loaded(update) => self.refreshed(update.partition, update.after),
+            // The checkers detect deletions themselves.
+            ClusterChange::Expired { .. } | ClusterChange::TopicDeleted(_) => {}
+        }
+    }
+}
+
+fn check_process_event(judge: &mut Judge, event: &Observed<'_>, proc_event: &ProcEvent) {
+    // While a command that sets offsets runs, the offsets of its group may go back.
+    if let Some(reset) = &event.process.offset_reset {
+        match proc_event {
+            ProcEvent::Started { .. } => judge.groups.reset_begins(event.proc, reset.group.as_deref()),
+            ProcEvent::Halted { .. } => judge.groups.reset_ends(event.proc),
+            _ if proc_event.ends_client() => judge.groups.reset_ends(event.proc),
+            _ => {}
+        }
+    }
+    match event.process.role {
+        Role::Node(id) => {
+            let process = event.world.zip(event.cluster.nodes.get(&id));
+            let lied = process.is_some_and(|(world, proc)| world.has_lied(world.host_of(*proc)));
+            judge.node_process(id, proc_event, lied);
+        }
+        Role::Client(client) if proc_event.ends_client() => judge.client_gone(client.who.place),
+        _ => {}
+    }
+}
+
+impl Subscriber for DamageEvents {
+    fn on_event(&mut self, event: &Observed<'_>) {
+        let Role::Node(id) = event.process.role else { return };
+        match &event.happened.what {
+            What::Proc(ProcEvent::Wiped | ProcEvent::Restored { .. }) | What::BitFlipped { .. } => {
+                self.disk_lost(id);
+            }
+            What::Node(Event::TransactionStateChanged { transactional_id, producer_id, .. })
+                if event.is_checked() =>
+            {
+                self.transaction_changed(*producer_id, transactional_id);
+            }
+            _ => {}
+        }
+    }
+
+    fn on_change(&mut self, change: &ClusterChange<'_>) {
+        if let ClusterChange::Committed(_, update) | ClusterChange::Loaded(update) = change {
+            self.partition_changed(update.key, update.before, update.after, update.nodes);
+        }
+    }
+}
+
+impl Subscriber for GroupHistory {
+    fn on_event(&mut self, event: &Observed<'_>) {
+        self.record(event.world, event.happened, &event.process.name, &event.cluster.partitions);
+    }
+
+    fn on_change(&mut self, change: &ClusterChange<'_>) {
+        if let ClusterChange::TopicDeleted(topic) = change {
+            self.topic_deleted(topic);
+        }
+    }
+}

@@ -1,0 +1,125 @@
+//! Subscribes what only records a run: film, explanations, EDN history, coverage, and output for expectations and the shell.
+
+use std::collections::BTreeSet;
+
+use client::ClientEvent;
+use wire::sorted::SortedMap;
+
+use super::recording::Recording;
+use super::subscriber::{Observed, Subscriber};
+use super::{ClientRole, Console, Role};
+use crate::coverage::Coverage;
+use crate::film::{Camera, Heard};
+use crate::runner::export::Export;
+use crate::runner::narrator;
+use crate::runner::witness::Witness;
+use crate::world::{ProcEvent, ProcId, SimTime, What};
+
+pub type Consoles = SortedMap<ProcId, Console>;
+
+/// The names of events, each with its partition if it has one, by node.
+pub type NodeEvents = SortedMap<String, BTreeSet<(&'static str, Option<String>)>>;
+
+impl Subscriber for Camera {
+    fn on_event(&mut self, event: &Observed<'_>) {
+        let Some(reel) = self.reel() else { return };
+        let role = event.process.role;
+        reel.hear(Heard {
+            happened: event.happened,
+            proc: event.proc.0,
+            node: role.node_id(),
+            producer: if let Role::Client(client) = role { client.who.producer } else { None },
+            reader: matches!(role, Role::Reader),
+        });
+    }
+
+    #[inline(always)]
+    fn needs_traffic(&self) -> bool {
+        self.is_recording()
+    }
+}
+
+impl Subscriber for Vec<Recording> {
+    fn on_event(&mut self, event: &Observed<'_>) {
+        let (happened, process) = (event.happened, event.process);
+        for recording in self {
+            recording.hear(happened.at, &process.name, process.role.node_id(), &happened.what);
+        }
+    }
+
+    #[inline(always)]
+    fn needs_traffic(&self) -> bool {
+        !self.is_empty()
+    }
+}
+
+impl Subscriber for Witness {
+    fn on_event(&mut self, event: &Observed<'_>) {
+        if let What::Client(client_event) = &event.happened.what {
+            self.hear(event.happened.at, event.proc, matches!(event.process.role, Role::Other), client_event);
+        }
+    }
+
+    #[inline(always)]
+    fn needs_traffic(&self) -> bool {
+        true
+    }
+}
+
+impl Subscriber for Export {
+    fn on_event(&mut self, event: &Observed<'_>) {
+        let at = event.happened.at.0;
+        match (&event.happened.what, event.process.role) {
+            (What::Client(client_event), Role::Reader) => self.hear_reader(at, client_event),
+            (What::Proc(ProcEvent::Started { .. }), Role::Client(client)) => {
+                self.started(at, client.who.place)
+            }
+            (What::Proc(proc_event), Role::Client(client)) if proc_event.ends_client() => {
+                self.gone(at, client.who.place);
+            }
+            _ => {}
+        }
+    }
+
+    #[inline(always)]
+    fn on_client_event(&mut self, at: SimTime, client: ClientRole, event: &ClientEvent) {
+        self.hear(at.0, client.who.place, event);
+    }
+}
+
+impl Subscriber for Coverage {
+    fn on_event(&mut self, event: &Observed<'_>) {
+        match (&event.happened.what, event.process.role) {
+            (What::Node(node_event), Role::Node(id)) if event.world.is_some() => self.node(id, node_event),
+            (What::Proc(proc_event), Role::Node(_) | Role::Client(_)) => {
+                self.process(&event.process.name, proc_event);
+            }
+            _ => {}
+        }
+    }
+
+    #[inline(always)]
+    fn on_client_event(&mut self, _: SimTime, _: ClientRole, event: &ClientEvent) {
+        self.client(event);
+    }
+}
+
+impl Subscriber for Consoles {
+    fn on_event(&mut self, event: &Observed<'_>) {
+        match &event.happened.what {
+            What::Stdout(text) => self.entry(event.proc).or_default().stdout.push_str(text),
+            What::Stderr(text) => self.entry(event.proc).or_default().stderr.push_str(text),
+            _ => {}
+        }
+    }
+}
+
+impl Subscriber for NodeEvents {
+    fn on_event(&mut self, event: &Observed<'_>) {
+        if let (What::Node(node_event), Role::Node(_)) = (&event.happened.what, event.process.role)
+            && let Some(named) = narrator::named(node_event)
+        {
+            self.entry(event.process.name.to_string()).or_default().insert(named);
+        }
+    }
+}

@@ -1,0 +1,132 @@
+//! The interface between the [`Observer`](super::Observer) and everything that consumes the events of a run.
+
+use broker_core::event::{PartitionState, TopicPartition};
+use client::ClientEvent;
+
+use super::cluster::ClusterState;
+use super::{ClientRole, Known};
+use crate::checkers::judge::Nodes;
+use crate::runner::damage::PartitionKey;
+use crate::world::{Happened, ProcId, SimTime, World};
+
+/// A consumer of the events of a run. It never changes the world.
+///
+/// Most events are traffic: appends, high watermarks, batches and polls. In a simulated run, traffic takes a fast path
+/// that skips [`on_event`](Subscriber::on_event), unless some subscriber [`needs_traffic`](Subscriber::needs_traffic).
+pub(super) trait Subscriber {
+    /// Handles an event. [`ClusterState`] does not include the event yet.
+    #[inline(always)]
+    fn on_event(&mut self, _event: &Observed<'_>) {}
+
+    /// Handles an event of one of the scenario's clients. Unlike `on_event`, it is called on the fast path too.
+    #[inline(always)]
+    fn on_client_event(&mut self, _at: SimTime, _client: ClientRole, _event: &ClientEvent) {}
+
+    /// Handles a change of the cluster that was derived from an event. Real nodes produce none.
+    #[inline(always)]
+    fn on_change(&mut self, _change: &ClusterChange<'_>) {}
+
+    /// Returns true if `on_event` must be called for traffic too.
+    #[inline(always)]
+    fn needs_traffic(&self) -> bool {
+        false
+    }
+}
+
+/// An event with its context.
+pub(super) struct Observed<'a> {
+    pub happened: &'a Happened,
+    pub proc: ProcId,
+    pub process: &'a Known,
+    /// `None` if the event comes from real nodes, whose state cannot be inspected.
+    pub world: Option<&'a World>,
+    pub cluster: &'a ClusterState,
+    /// True if the event is about a replica of a deleted topic, for which no guarantee holds.
+    pub of_deleted_topic: bool,
+}
+
+impl Observed<'_> {
+    /// Returns true if an event of a node reaches the checkers and [`ClusterState`].
+    pub fn is_checked(&self) -> bool {
+        self.world.is_some() && !self.of_deleted_topic
+    }
+}
+
+/// A change of the partitions of the cluster.
+pub(super) enum ClusterChange<'a> {
+    /// The controller committed a new state of a partition.
+    Committed(SimTime, PartitionUpdate<'a>),
+    /// A new controller loaded this state, which its predecessor may have committed without reporting it.
+    Loaded(PartitionUpdate<'a>),
+    /// Retention deleted the offsets `from..to`.
+    Expired { partition: &'a TopicPartition, from: i64, to: i64 },
+    /// A topic was deleted. A new one with the same name may exist already.
+    TopicDeleted(&'a str),
+}
+
+pub(super) struct PartitionUpdate<'a> {
+    pub partition: &'a TopicPartition,
+    pub key: &'a PartitionKey,
+    pub before: Option<&'a PartitionState>,
+    pub after: &'a PartitionState,
+    pub nodes: Nodes<'a>,
+}
+
+/// A subscriber that is enabled on request.
+impl<S: Subscriber> Subscriber for Option<Box<S>> {
+    #[inline(always)]
+    fn on_event(&mut self, event: &Observed<'_>) {
+        if let Some(subscriber) = self {
+            subscriber.on_event(event);
+        }
+    }
+
+    #[inline(always)]
+    fn on_client_event(&mut self, at: SimTime, client: ClientRole, event: &ClientEvent) {
+        if let Some(subscriber) = self {
+            subscriber.on_client_event(at, client, event);
+        }
+    }
+
+    #[inline(always)]
+    fn on_change(&mut self, change: &ClusterChange<'_>) {
+        if let Some(subscriber) = self {
+            subscriber.on_change(change);
+        }
+    }
+
+    #[inline(always)]
+    fn needs_traffic(&self) -> bool {
+        self.as_ref().is_some_and(|subscriber| subscriber.needs_traffic())
+    }
+}
+
+/// Evaluates an expression for each subscriber of an observer. This is the only list of subscribers.
+///
+/// It is a macro so that calls are dispatched statically and borrow single fields. The order matters twice: the checkers
+/// assign the partition indexes that the statistics use, and the film must have an event before its timeline entry.
+macro_rules! for_each_subscriber {
+    ($observer:ident, |$subscriber:ident| $call:expr) => {
+        for_each_subscriber!(@each $subscriber, $call;
+            $observer.camera,
+            $observer.recordings,
+            $observer.witness,
+            $observer.group_history,
+            $observer.damage,
+            $observer.export,
+            $observer.coverage,
+            $observer.judge,
+            $observer.clients.counter(&mut $observer.judge),
+            $observer.consoles,
+            $observer.node_events,
+            $observer.timeline
+        )
+    };
+    (@each $subscriber:ident, $call:expr; $($each:expr),*) => {{
+        $({
+            let $subscriber = &mut $each;
+            $call;
+        })*
+    }};
+}
+pub(super) use for_each_subscriber;
