@@ -1,141 +1,290 @@
-//! The JSON document of `highwater run --json`: the words of the scenario format, others' scripts rely on them.
+//! The document of `highwater run --json`.
+//!
+//! The structs here are its format. Scripts rely on the names and the order of their fields, so they are kept apart from
+//! [`RunReport`], which may change freely. `None` is written as `null` unless a field says otherwise.
 
-use serde_json::{Map, Value, json};
+use std::collections::{BTreeMap, BTreeSet};
 
-use crate::coverage::Coverage;
-use crate::{
-    ClientReport, CommandOutput, GroupReport, PartitionReport, RemedyReport, RunReport, StepReport, StoryRow,
-    ViolationReport,
-};
+use serde::{Serialize, Serializer};
+use serde_json::Value;
 
-/// The document, one JSON object.
+use crate::{ClientReport, GroupReport, PartitionReport, RunReport, StepReport, VerbKind, ViolationReport};
+
+/// Returns the document as one JSON object.
 pub fn document(report: &RunReport) -> Value {
-    // What nobody knows of real nodes is null.
-    let simulated = !report.is_live();
-    let mut document = json!({
-        "scenario": report.scenario,
-        "variant": report.variant,
-        "seed": report.seed,
-        "digest": simulated.then_some(&report.digest),
-        "verdict": report.verdict.word(),
-        "why": report.why,
-        "virtual_seconds": round(report.virtual_seconds, 3),
-        "wall_seconds": round(report.wall_seconds, 4),
-        "events": report.events,
-        "frames": simulated.then_some(report.frames),
-        "frame_bytes": simulated.then_some(report.frame_bytes),
-        "steps": report.steps.iter().map(step).collect::<Vec<_>>(),
-        "violations": report.violations.iter().map(violation).collect::<Vec<_>>(),
-        "clients": report.clients.iter().map(|(name, c)| (name.clone(), client(c))).collect::<Map<_, _>>(),
-        "groups": report.groups.iter().map(|(name, g)| (name.clone(), group(g))).collect::<Map<_, _>>(),
-        "partitions": report.partitions.iter().map(|p| (p.partition.clone(), partition(p))).collect::<Map<_, _>>(),
-        "coverage": coverage(&report.coverage),
-        "options": report.options,
-        "reproduce": report.reproduce,
-    });
-    if !report.schedule.is_empty() {
-        let schedule = report.schedule.iter();
-        document["schedule"] = schedule
-            .map(|s| json!({ "chaos": s.chaos, "at_seconds": s.at_seconds, "step": s.step }))
-            .collect();
+    to_value(&Document::of(report))
+}
+
+/// Converts one of the project's output formats, all of which have only strings as keys.
+pub fn to_value(format: &impl Serialize) -> Value {
+    serde_json::to_value(format).expect("all keys of an output format are strings")
+}
+
+/// The result of one run. A film includes the public fields.
+#[derive(Serialize)]
+pub struct Document<'a> {
+    scenario: &'a str,
+    variant: Option<&'a str>,
+    seed: u64,
+    /// `None` on real nodes, as are `frames` and `frame_bytes`.
+    digest: Option<&'a str>,
+    verdict: &'static str,
+    why: Option<&'a str>,
+    virtual_seconds: f64,
+    wall_seconds: f64,
+    events: u64,
+    frames: Option<u64>,
+    frame_bytes: Option<u64>,
+    pub steps: Vec<Step<'a>>,
+    pub violations: Vec<Violation<'a>>,
+    pub clients: Named<'a, Client<'a>>,
+    pub groups: Named<'a, Group<'a>>,
+    partitions: Named<'a, Partition<'a>>,
+    coverage: Coverage<'a>,
+    pub options: &'a BTreeMap<String, String>,
+    reproduce: &'a str,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    schedule: Vec<ScheduledStep<'a>>,
+}
+
+/// A list that is written as an object, in its own order.
+pub struct Named<'a, T>(Vec<(&'a str, T)>);
+
+impl<T: Serialize> Serialize for Named<'_, T> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_map(self.0.iter().map(|(name, value)| (name, value)))
     }
-    document
 }
 
-fn step(step: &StepReport) -> Value {
-    json!({
-        "index": step.index,
-        "verb": step.verb,
-        "at_seconds": round(step.at_seconds, 3),
-        "held": step.held,
-        "detail": step.detail,
-        "output": step.output.as_ref().map(output),
-    })
+/// See [`StepReport`].
+#[derive(Serialize)]
+pub struct Step<'a> {
+    index: usize,
+    verb: VerbKind,
+    at_seconds: f64,
+    held: Option<bool>,
+    detail: &'a str,
+    output: Option<Output<'a>>,
 }
 
-fn output(output: &CommandOutput) -> Value {
-    json!({ "stdout": output.stdout, "stderr": output.stderr, "exit": output.exit })
+#[derive(Serialize)]
+struct Output<'a> {
+    stdout: &'a str,
+    stderr: &'a str,
+    exit: Option<i32>,
 }
 
-fn violation(violation: &ViolationReport) -> Value {
-    json!({
-        "name": violation.name,
-        "promised": violation.promised,
-        "reason": violation.reason,
-        "evidence": violation.evidence,
-        "at_seconds": round(violation.at_seconds, 3),
-        "subject": violation.subject,
-        "explanation": violation.explanation,
-        "count": violation.count,
-        "events": violation.story.as_ref().map(|s| s.rows.iter().map(story_row).collect::<Vec<_>>()),
-        "remedy": violation.story.as_ref().and_then(|s| s.remedy.as_ref()).map(remedy),
-    })
+/// See [`ViolationReport`].
+#[derive(Serialize)]
+pub struct Violation<'a> {
+    name: &'a str,
+    promised: bool,
+    reason: Option<&'a str>,
+    evidence: Option<&'a str>,
+    at_seconds: f64,
+    subject: &'a str,
+    explanation: &'a str,
+    count: u64,
+    events: Option<Vec<KeyEvent<'a>>>,
+    remedy: Option<Remedy<'a>>,
 }
 
-fn story_row(row: &StoryRow) -> Value {
-    json!({
-        "at_seconds": round(row.at_seconds, 3),
-        "who": row.who,
-        "event": row.event,
-        "offsets": row.offsets,
-    })
+#[derive(Serialize)]
+struct KeyEvent<'a> {
+    at_seconds: f64,
+    who: &'a str,
+    event: &'a str,
+    offsets: &'a str,
 }
 
-fn remedy(remedy: &RemedyReport) -> Value {
-    json!({ "text": remedy.text, "settings": remedy.settings, "helps": remedy.helps })
+#[derive(Serialize)]
+struct Remedy<'a> {
+    text: &'a str,
+    settings: &'a [String],
+    helps: Option<bool>,
 }
 
-fn client(client: &ClientReport) -> Value {
-    let latency = client
-        .latency_ms
-        .map(|[p50, p99, max]| json!({ "p50": round(p50, 3), "p99": round(p99, 3), "max": round(max, 3) }));
-    json!({
-        "sent": client.sent,
-        "acked": client.acked,
-        "failed": client.failed,
-        "indefinite": client.indefinite,
-        "lost": client.lost,
-        "duplicated": client.duplicated,
-        "received": client.received,
-        "processed": client.processed,
-        "committed": client.committed,
-        "aborted": client.aborted,
-        "last_error": client.last_error,
-        "latency_ms": latency,
-    })
+/// See [`ClientReport`].
+#[derive(Serialize)]
+pub struct Client<'a> {
+    sent: u64,
+    acked: u64,
+    failed: u64,
+    indefinite: u64,
+    lost: u64,
+    duplicated: u64,
+    received: u64,
+    processed: u64,
+    committed: u64,
+    aborted: u64,
+    last_error: Option<&'a str>,
+    latency_ms: Option<Latency>,
 }
 
-fn group(group: &GroupReport) -> Value {
-    json!({
-        "state": group.state,
-        "members": group.members,
-        "rebalances": group.rebalances,
-        "committed": group.committed,
-        "lag": group.lag,
-        "processed": group.processed,
-        "reprocessed": group.reprocessed,
-        "missed": group.missed,
-    })
+#[derive(Serialize)]
+struct Latency {
+    p50: f64,
+    p99: f64,
+    max: f64,
 }
 
-fn partition(partition: &PartitionReport) -> Value {
-    json!({
-        "leader": partition.leader,
-        "leader_epoch": partition.leader_epoch,
-        "replicas": partition.replicas,
-        "isr": partition.isr,
-        "elr": partition.elr,
-        "log_end": partition.log_end,
-        "high_watermark": partition.high_watermark,
-    })
+/// See [`GroupReport`].
+#[derive(Serialize)]
+pub struct Group<'a> {
+    state: &'a str,
+    members: u64,
+    rebalances: u64,
+    committed: &'a BTreeMap<String, i64>,
+    lag: Option<i64>,
+    processed: u64,
+    reprocessed: u64,
+    missed: Option<u64>,
 }
 
-fn coverage(coverage: &Coverage) -> Value {
-    json!({
-        "events": coverage.events,
-        "states": coverage.states.count(),
-        "sometimes_missed": coverage.sometimes_missed,
-    })
+#[derive(Serialize)]
+struct Partition<'a> {
+    leader: Option<i32>,
+    leader_epoch: i32,
+    replicas: &'a [i32],
+    isr: &'a [i32],
+    elr: &'a [i32],
+    log_end: Option<i64>,
+    high_watermark: Option<i64>,
+}
+
+#[derive(Serialize)]
+struct Coverage<'a> {
+    events: &'a BTreeSet<&'static str>,
+    states: u64,
+    sometimes_missed: &'a [String],
+}
+
+#[derive(Serialize)]
+struct ScheduledStep<'a> {
+    chaos: usize,
+    /// Not rounded: replaying the schedule needs every nanosecond.
+    at_seconds: f64,
+    step: &'a Value,
+}
+
+impl<'a> Document<'a> {
+    /// Borrows the content of a report.
+    pub fn of(report: &'a RunReport) -> Document<'a> {
+        let simulated = !report.is_live();
+        let scheduled = |s: &'a crate::ScheduledStep| ScheduledStep {
+            chaos: s.chaos,
+            at_seconds: s.at_seconds,
+            step: &s.step,
+        };
+        Document {
+            scenario: &report.scenario,
+            variant: report.variant.as_deref(),
+            seed: report.seed,
+            digest: simulated.then_some(&report.digest),
+            verdict: report.verdict.word(),
+            why: report.why.as_deref(),
+            virtual_seconds: round(report.virtual_seconds, 3),
+            wall_seconds: round(report.wall_seconds, 4),
+            events: report.events,
+            frames: simulated.then_some(report.frames),
+            frame_bytes: simulated.then_some(report.frame_bytes),
+            steps: report.steps.iter().map(step).collect(),
+            violations: report.violations.iter().map(violation).collect(),
+            clients: Named(report.clients.iter().map(|(name, c)| (name.as_str(), client(c))).collect()),
+            groups: Named(report.groups.iter().map(|(name, g)| (name.as_str(), group(g))).collect()),
+            partitions: Named(
+                report.partitions.iter().map(|p| (p.partition.as_str(), partition(p))).collect(),
+            ),
+            coverage: Coverage {
+                events: &report.coverage.events,
+                states: report.coverage.states.count(),
+                sometimes_missed: &report.coverage.sometimes_missed,
+            },
+            options: &report.options,
+            reproduce: &report.reproduce,
+            schedule: report.schedule.iter().map(scheduled).collect(),
+        }
+    }
+}
+
+fn step(step: &StepReport) -> Step<'_> {
+    Step {
+        index: step.index,
+        verb: step.verb,
+        at_seconds: round(step.at_seconds, 3),
+        held: step.held,
+        detail: &step.detail,
+        output: step.output.as_ref().map(|o| Output { stdout: &o.stdout, stderr: &o.stderr, exit: o.exit }),
+    }
+}
+
+fn violation(violation: &ViolationReport) -> Violation<'_> {
+    let events = violation.story.as_ref().map(|story| {
+        let events = story.rows.iter().map(|row| KeyEvent {
+            at_seconds: round(row.at_seconds, 3),
+            who: &row.who,
+            event: &row.event,
+            offsets: &row.offsets,
+        });
+        events.collect()
+    });
+    let remedy = violation.story.as_ref().and_then(|story| story.remedy.as_ref());
+    Violation {
+        name: &violation.name,
+        promised: violation.promised,
+        reason: violation.reason.as_deref(),
+        evidence: violation.evidence.as_deref(),
+        at_seconds: round(violation.at_seconds, 3),
+        subject: &violation.subject,
+        explanation: &violation.explanation,
+        count: violation.count,
+        events,
+        remedy: remedy.map(|r| Remedy { text: &r.text, settings: &r.settings, helps: r.helps }),
+    }
+}
+
+fn client(client: &ClientReport) -> Client<'_> {
+    let latency =
+        |[p50, p99, max]: [f64; 3]| Latency { p50: round(p50, 3), p99: round(p99, 3), max: round(max, 3) };
+    Client {
+        sent: client.sent,
+        acked: client.acked,
+        failed: client.failed,
+        indefinite: client.indefinite,
+        lost: client.lost,
+        duplicated: client.duplicated,
+        received: client.received,
+        processed: client.processed,
+        committed: client.committed,
+        aborted: client.aborted,
+        last_error: client.last_error.as_deref(),
+        latency_ms: client.latency_ms.map(latency),
+    }
+}
+
+fn group(group: &GroupReport) -> Group<'_> {
+    Group {
+        state: &group.state,
+        members: group.members,
+        rebalances: group.rebalances,
+        committed: &group.committed,
+        lag: group.lag,
+        processed: group.processed,
+        reprocessed: group.reprocessed,
+        missed: group.missed,
+    }
+}
+
+fn partition(partition: &PartitionReport) -> Partition<'_> {
+    Partition {
+        leader: partition.leader,
+        leader_epoch: partition.leader_epoch,
+        replicas: &partition.replicas,
+        isr: &partition.isr,
+        elr: &partition.elr,
+        log_end: partition.log_end,
+        high_watermark: partition.high_watermark,
+    }
 }
 
 /// Digits beyond what a reader uses would only differ for nothing.

@@ -7,6 +7,7 @@ mod extremes;
 mod faults;
 mod figures;
 mod film;
+mod film_format;
 mod labs;
 mod large_clusters;
 mod liveness_exemptions;

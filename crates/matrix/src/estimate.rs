@@ -4,7 +4,7 @@
 const Z: f64 = 1.959_964;
 
 /// A figure with its interval.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, PartialEq, serde::Serialize)]
 pub struct Estimate {
     /// The figure.
     pub value: f64,

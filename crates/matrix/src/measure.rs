@@ -24,12 +24,21 @@ pub struct Measured {
     pub p99_ms: Option<f64>,
 }
 
+/// Why a seed cannot be measured.
+#[derive(Debug, thiserror::Error)]
+pub enum MeasureError {
+    #[error("error: seed {seed}: {source}")]
+    Run { seed: u64, source: RunError },
+    #[error("error: the scenario has no producer \"{0}\"")]
+    NoProducer(String),
+}
+
 /// Runs a seed. `None` is a run that came to no end, an error a world that cannot be built.
-pub fn measure(scenario: &Scenario, producer: &str, seed: u64) -> Result<Option<Measured>, String> {
+pub fn measure(scenario: &Scenario, producer: &str, seed: u64) -> Result<Option<Measured>, MeasureError> {
     let outcome = match runner::run_with_history(scenario, &RunOptions::of_seed(seed)) {
         Ok(outcome) => outcome,
-        Err(RunError::Refused(why)) => return Err(format!("error: seed {seed}: {why}")),
         Err(RunError::Crash(_)) => return Ok(None),
+        Err(source) => return Err(MeasureError::Run { seed, source }),
     };
     let report = &outcome.report;
     // What was lost is known after the final read. A violation is what is looked for here; other endings come earlier.
@@ -37,7 +46,7 @@ pub fn measure(scenario: &Scenario, producer: &str, seed: u64) -> Result<Option<
         return Ok(None);
     }
     let Some(client) = report.clients.get(producer) else {
-        return Err(format!("error: the scenario has no producer \"{producer}\""));
+        return Err(MeasureError::NoProducer(producer.to_owned()));
     };
     let seconds = report.steps.last().map_or(0.0, |step| step.at_seconds);
     Ok(Some(Measured {

@@ -2,7 +2,8 @@
 
 use std::fmt::Write;
 
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::Value;
 
 use super::Cell;
 use super::estimate::Estimate;
@@ -107,6 +108,35 @@ pub fn markdown(cells: &[Cell]) -> String {
     text
 }
 
+/// The format of `matrix --json`. The names and the order of its fields are a public interface.
+#[derive(Serialize)]
+struct Document<'a> {
+    scenario: &'a str,
+    first_seed: u64,
+    last_seed: u64,
+    confidence: f64,
+    cells: Vec<CellJson>,
+}
+
+#[derive(Serialize)]
+struct CellJson {
+    acks: String,
+    min_insync_replicas: u32,
+    replication_factor: u32,
+    unclean_elections: bool,
+    flush: bool,
+    runs: usize,
+    unfinished: u64,
+    acknowledged: u64,
+    lost: u64,
+    lost_share: Option<Estimate>,
+    losing_runs_share: Option<Estimate>,
+    unwritable_share: Option<Estimate>,
+    p99_ms: Option<Estimate>,
+    loss_seed: Option<u64>,
+    reproduce: Option<String>,
+}
+
 /// Everything, as one document.
 pub fn json(
     scenario: &str,
@@ -114,26 +144,32 @@ pub fn json(
     cells: &[Cell],
     replay: impl Fn(usize, u64) -> String,
 ) -> Value {
-    let estimate = |e: Option<Estimate>| e.map(|e| json!({ "value": e.value, "low": e.low, "high": e.high }));
     let all = cells.iter().enumerate().map(|(at, cell)| {
         let s = cell.settings;
-        json!({
-            "acks": s.acks.to_string(),
-            "min_insync_replicas": s.min_isr,
-            "replication_factor": s.replicas,
-            "unclean_elections": s.unclean,
-            "flush": s.flush,
-            "runs": cell.runs.len(),
-            "unfinished": cell.unfinished.map_or(0, |(runs, _)| runs),
-            "acknowledged": cell.runs.iter().map(|run| run.acked).sum::<u64>(),
-            "lost": cell.runs.iter().map(|run| run.lost).sum::<u64>(),
-            "lost_share": estimate(cell.lost()),
-            "losing_runs_share": estimate(cell.losing_runs()),
-            "unwritable_share": estimate(cell.unwritable()),
-            "p99_ms": estimate(cell.p99_ms()),
-            "loss_seed": cell.example().map(|run| run.seed),
-            "reproduce": cell.example().map(|run| replay(at, run.seed)),
-        })
+        CellJson {
+            acks: s.acks.to_string(),
+            min_insync_replicas: s.min_isr,
+            replication_factor: s.replicas,
+            unclean_elections: s.unclean,
+            flush: s.flush,
+            runs: cell.runs.len(),
+            unfinished: cell.unfinished.map_or(0, |(runs, _)| runs),
+            acknowledged: cell.runs.iter().map(|run| run.acked).sum(),
+            lost: cell.runs.iter().map(|run| run.lost).sum(),
+            lost_share: cell.lost(),
+            losing_runs_share: cell.losing_runs(),
+            unwritable_share: cell.unwritable(),
+            p99_ms: cell.p99_ms(),
+            loss_seed: cell.example().map(|run| run.seed),
+            reproduce: cell.example().map(|run| replay(at, run.seed)),
+        }
     });
-    json!({ "scenario": scenario, "first_seed": seeds.0, "last_seed": seeds.1, "confidence": 0.95, "cells": all.collect::<Vec<_>>() })
+    let (first_seed, last_seed) = seeds;
+    reports::json::to_value(&Document {
+        scenario,
+        first_seed,
+        last_seed,
+        confidence: 0.95,
+        cells: all.collect(),
+    })
 }

@@ -89,7 +89,7 @@ pub fn explore(args: &ExploreArgs) -> u8 {
             }
         },
     );
-    let ended = match (ended, failed) {
+    let ended = match (ended.map_err(|error| error.to_string()), failed) {
         (_, Some(why)) | (Err(why), None) => return refuse(&why),
         (Ok(ended), None) => ended,
     };

@@ -137,7 +137,8 @@ fn run(args: &MatrixArgs, plan: Plan, mut cells: Vec<Cell>, producer: String) ->
     let ended = pool::run(plan.len(), make, args.jobs, args.budget, |(case, seed, run)| {
         cells[case].add(seed, run);
         if out::closed() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-    })?;
+    })
+    .map_err(|error| error.to_string())?;
     let replay = |case: usize, seed: u64| plan.reproduce(seed, case);
     if args.json {
         out::json(&format!("{}\n", show::json(&plan.scenario, plan.seeds, &cells, replay)));

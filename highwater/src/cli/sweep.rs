@@ -181,7 +181,7 @@ fn run(args: &SweepArgs, sheet: &Sheet, plan: &Arc<Plan>, file: String) -> u8 {
         },
     );
     bar.finish_and_clear();
-    let ended = match ended {
+    let ended = match ended.map_err(|error| error.to_string()) {
         Ok(Ended::Enough) if out::closed() => Ended::Unread,
         Ok(ended) => ended,
         Err(why) if fold.runs == 0 => return refuse(&why),
@@ -209,7 +209,7 @@ fn merge(args: &SweepArgs, sheet: &Sheet, plan: &Plan, file: String) -> u8 {
     let taken = runner::stopwatch();
     let Merged { fold, missing, repeated, builds } = match merge::merge(plan, &args.merge) {
         Ok(merged) => merged,
-        Err(why) => return refuse(&why),
+        Err(error) => return refuse(&error.to_string()),
     };
     let about = About { planned: plan.whole(), ended: Ended::Done, search: false, wall_seconds: taken() };
     let (pages, unseen) = pages_of(args, sheet, plan, &fold, &about);
@@ -263,7 +263,7 @@ fn tail(
     about: &About,
     pages: &[Page],
 ) -> serde_json::Map<String, Value> {
-    let mut tail = show::tail(plan, fold, about);
+    let mut tail = sim::sweep::json::tail(plan, fold, about);
     if args.html.is_some() {
         tail.insert("pages".to_owned(), pages.iter().map(|page| page.to_json(plan)).collect());
     }

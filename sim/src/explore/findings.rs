@@ -29,8 +29,16 @@ pub struct Run {
 /// The kind of exemption of a run in which a client got nothing through.
 const SILENT_CLIENT: &str = "a client got nothing through";
 
+/// A generated scenario that cannot be run.
+#[derive(Debug, thiserror::Error)]
+#[error("error: what seed {seed} draws cannot be run: {source}\n  = help: {}", reproduce(*seed))]
+pub struct ExploreError {
+    pub seed: u64,
+    pub source: RunError,
+}
+
 /// Draws a scenario and runs it, and writes its end meanwhile.
-pub fn run(seed: u64) -> Result<Run, String> {
+pub fn run(seed: u64) -> Result<Run, ExploreError> {
     let mut drawn = draw(seed);
     let options = RunOptions { reproduce: reproduce(seed), ..RunOptions::of_seed(seed) };
     let written = Written::default();
@@ -48,16 +56,11 @@ pub fn run(seed: u64) -> Result<Run, String> {
             let cause = if outcome.is_silent { None } else { cause(&tried) };
             (Line::of(0, &tried.report), cause)
         }
-        Err(RunError::Refused(why)) => {
-            return Err(format!(
-                "error: what seed {seed} draws cannot be run: {why}\n  = help: {}",
-                reproduce(seed)
-            ));
-        }
         Err(RunError::Crash(crash)) => {
             let why = crash.to_string();
             (Line::failed(0, seed, Verdict::Crash, why.clone()), Some(plain(&why)))
         }
+        Err(source) => return Err(ExploreError { seed, source }),
     };
     let steps = drawn.document["steps"].as_array_mut().expect("they were drawn");
     steps.append(&mut written.steps());

@@ -1,9 +1,9 @@
 //! The film as a JSON document. `docs/film.md` describes it.
 
 use reports::{RunReport, Tone};
-use serde_json::{Map, Value, json};
 
 use super::fact::Fact;
+use super::format;
 use super::table::{Table, column};
 use super::{Fate, Film, Message};
 use crate::scenario::{Client, ClientKind, Scenario};
@@ -30,11 +30,12 @@ pub struct About<'a> {
 impl Film {
     /// Writes the film: one JSON object on one line.
     pub fn to_json(&self, about: &About<'_>) -> String {
-        let mut out = String::with_capacity(64 * self.frames.len() + (1 << 16));
-        out.push('{');
-        for (name, value) in self.head(about) {
-            out.push_str(&format!("{}:{value},", Value::from(name)));
-        }
+        let mut out =
+            serde_json::to_string(&self.head(about)).expect("all keys of the head are strings or integers");
+        out.reserve(64 * self.frames.len());
+        // The tables are streamed into the same object.
+        assert_eq!(out.pop(), Some('}'));
+        out.push(',');
         let mut table = |name: &str, write: &dyn Fn(&mut String)| {
             out.push_str(&format!("\"{name}\":"));
             write(&mut out);
@@ -69,45 +70,44 @@ impl Film {
     }
 
     /// All but the tables.
-    fn head(&self, about: &About<'_>) -> Map<String, Value> {
-        let About { program, scenario, text, set, report } = about;
-        let partition = |(at, partition): (usize, &client::TopicPartition)| {
-            let replicas = self.replicas(at as u32);
-            json!({ "topic": &*partition.topic, "partition": partition.partition, "replicas": replicas })
-        };
-        let mut told = reports::json::document(report);
-        let mut take = |name: &str| told.get_mut(name).map(Value::take).unwrap_or_default();
-        let head = json!({
-            "film": FORMAT,
-            "program": program,
-            "scenario": {
-                "name": scenario.name,
-                "title": scenario.title,
-                "about": scenario.about,
-                "variant": scenario.variant,
-                "seed": report.seed,
-                "set": set,
-                "text": text,
-            },
-            "digest": report.digest,
-            "verdict": report.verdict.word(),
-            "why": report.why,
-            "reproduce": report.reproduce,
-            "end": self.micros(self.end),
-            "processes": self.processes.iter().map(|name| &**name).collect::<Vec<_>>(),
-            "nodes": nodes(scenario),
-            "clients": scenario.clients.iter().map(client).collect::<Vec<_>>(),
-            "groups": self.groups.iter().map(|name| &**name).collect::<Vec<_>>(),
-            "partitions": self.partitions.iter().enumerate().map(partition).collect::<Vec<_>>(),
-            "fates": Fate::WORDS,
-            "apis": self.apis(),
-            "results": { "clients": take("clients"), "groups": take("groups"), "options": take("options") },
-            "steps": take("steps"),
-            "violations": take("violations"),
-            "facts": self.facts.iter().map(|fact| self.fact(fact, report)).collect::<Vec<_>>(),
+    fn head<'a>(&'a self, about: &About<'a>) -> format::Head<'a> {
+        let About { program, scenario, text, set, report } = *about;
+        let partitions = self.partitions.iter().enumerate().map(|(index, partition)| format::Partition {
+            topic: &partition.topic,
+            partition: partition.partition,
+            replicas: self.replicas(index as u32),
         });
-        let Value::Object(head) = head else { unreachable!("it was written as an object") };
-        head
+        let reports::json::Document { steps, violations, clients, groups, options, .. } =
+            reports::json::Document::of(report);
+        format::Head {
+            film: FORMAT,
+            program,
+            scenario: format::Scenario {
+                name: &scenario.name,
+                title: &scenario.title,
+                about: scenario.about.as_deref(),
+                variant: scenario.variant.as_deref(),
+                seed: report.seed,
+                set,
+                text,
+            },
+            digest: &report.digest,
+            verdict: report.verdict.word(),
+            why: report.why.as_deref(),
+            reproduce: &report.reproduce,
+            end: self.micros(self.end),
+            processes: self.processes.iter().map(|name| &**name).collect(),
+            nodes: scenario.cluster.nodes.iter().map(node).collect(),
+            clients: scenario.clients.iter().map(client).collect(),
+            groups: self.groups.iter().map(|name| &**name).collect(),
+            partitions: partitions.collect(),
+            fates: &Fate::WORDS,
+            apis: self.apis(),
+            results: format::Results { clients, groups, options },
+            steps,
+            violations,
+            facts: self.facts.iter().map(|fact| self.fact(fact, report)).collect(),
+        }
     }
 
     /// The replicas of a partition when it was first heard of.
@@ -120,39 +120,33 @@ impl Film {
     }
 
     /// The names of the requests that were sent, by their keys.
-    fn apis(&self) -> Map<String, Value> {
+    fn apis(&self) -> format::Apis {
         let mut keys: Vec<i16> = self.frames.iter().map(|frame| frame.api).collect();
         keys.sort_unstable();
         keys.dedup();
-        let known = keys.into_iter().filter_map(|key| Some((key, wire::ApiKey::from_i16(key)?)));
-        known.map(|(key, api)| (key.to_string(), api.name().into())).collect()
+        format::Apis(
+            keys.into_iter().filter_map(|key| Some((key, wire::ApiKey::from_i16(key)?.name()))).collect(),
+        )
     }
 
-    fn fact(&self, fact: &Fact, report: &RunReport) -> Value {
+    fn fact<'a>(&'a self, fact: &'a Fact, report: &'a RunReport) -> format::Fact<'a> {
         let line = fact.line.and_then(|line| report.timeline.get(line));
         let who = match (line, fact.proc) {
             (Some(line), _) => Some(line.who.as_str()),
             (None, Some(proc)) => self.processes.get(proc as usize).map(|name| &**name),
             (None, None) => None,
         };
-        let (kind, fields) = fact.told.fields(|at| self.micros(at));
-        let mut all = Map::new();
-        all.insert("at".to_owned(), self.micros(fact.at).into());
-        all.insert("kind".to_owned(), kind.into());
-        let mut given = |name: &str, value: Option<Value>| {
-            if let Some(value) = value {
-                all.insert(name.to_owned(), value);
-            }
-        };
-        given("who", who.filter(|who| !who.is_empty()).map(Value::from));
-        given("cause", fact.cause.map(Value::from));
-        given("frame", fact.frame.map(Value::from));
-        given("text", line.map(|line| line.text.as_str().into()));
-        given("tone", line.and_then(|line| tone(line.tone)).map(Value::from));
-        if let Value::Object(fields) = fields {
-            all.extend(fields);
+        let fields = fact.told.fields(|at| self.micros(at));
+        format::Fact {
+            at: self.micros(fact.at),
+            kind: (&fields).into(),
+            who: who.filter(|who| !who.is_empty()),
+            cause: fact.cause,
+            frame: fact.frame,
+            text: line.map(|line| line.text.as_str()),
+            tone: line.and_then(|line| tone(line.tone)),
+            fields,
         }
-        Value::Object(all)
     }
 
     fn write_messages(&self, scenario: &Scenario, out: &mut String) {
@@ -204,16 +198,13 @@ fn tone(tone: Tone) -> Option<&'static str> {
     }
 }
 
-fn nodes(scenario: &Scenario) -> Vec<Value> {
-    let node = |node: &crate::scenario::NodeDef| {
-        let roles = [("broker", node.broker), ("controller", node.controller)];
-        let roles: Vec<&str> = roles.iter().filter(|(_, has)| *has).map(|(role, _)| *role).collect();
-        json!({ "name": node.name, "id": node.id, "roles": roles, "rack": node.rack })
-    };
-    scenario.cluster.nodes.iter().map(node).collect()
+fn node(node: &crate::scenario::NodeDef) -> format::Node<'_> {
+    let roles = [("broker", node.broker), ("controller", node.controller)];
+    let roles = roles.iter().filter(|(_, has)| *has).map(|(role, _)| *role).collect();
+    format::Node { name: &node.name, id: node.id, roles, rack: node.rack.as_deref() }
 }
 
-fn client(client: &Client) -> Value {
+fn client(client: &Client) -> format::Client<'_> {
     let (kind, group, topics) = match &client.kind {
         ClientKind::Producer { topic, .. } => ("producer", None, vec![topic.clone()]),
         ClientKind::Consumer { topics, group, partitions, .. } => {
@@ -228,11 +219,5 @@ fn client(client: &Client) -> Value {
         ClientKind::Admin { .. } => ("admin", None, Vec::new()),
         ClientKind::Hostile { .. } => ("hostile", None, Vec::new()),
     };
-    json!({
-        "name": client.name,
-        "kind": kind,
-        "processes": client.processes(),
-        "group": group,
-        "topics": topics,
-    })
+    format::Client { name: &client.name, kind, processes: client.processes(), group, topics }
 }

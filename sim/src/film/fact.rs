@@ -5,8 +5,8 @@ use std::sync::Arc;
 use broker_core::event::{ChangeReason, Event, FenceReason, PartitionState};
 use client::TopicPartition;
 use reports::VerbKind;
-use serde_json::{Value, json};
 
+use super::format::{FactFields, Member};
 use crate::world::{ProcEvent, SimTime};
 
 /// Something that happened.
@@ -187,90 +187,62 @@ impl Told {
         })
     }
 
-    /// The word for it, and its fields.
-    pub(super) fn fields(&self, micros: impl Fn(SimTime) -> i64) -> (&'static str, Value) {
-        match self {
-            Told::Step { verb } => ("step", json!({ "verb": verb })),
-            Told::Note => ("note", Value::Null),
-            Told::Section => ("section", Value::Null),
-            Told::Output => ("output", Value::Null),
-            Told::Violation { number } => ("violation", json!({ "violation": number })),
-            Told::Line { event: "" } => ("line", Value::Null),
-            Told::Line { event } => ("line", json!({ "event": event })),
-            Told::Process(event) => ("process", process(event)),
-            Told::Disk => ("disk", Value::Null),
-            Told::Clock => ("clock", Value::Null),
-            Told::Partition { partition, state, reason, .. } => {
-                ("partition", partition_fields(*partition, state, *reason))
+    /// Converts to the format of a film. `micros` converts a time.
+    pub(super) fn fields(&self, micros: impl Fn(SimTime) -> i64) -> FactFields<'_> {
+        use FactFields as F;
+        match *self {
+            Told::Step { verb } => F::Step { verb },
+            Told::Note => F::Note {},
+            Told::Section => F::Section {},
+            Told::Output => F::Output {},
+            Told::Violation { number } => F::Violation { violation: number },
+            Told::Line { event } => F::Line { event: Some(event).filter(|event| !event.is_empty()) },
+            Told::Process(ref event) => process(event),
+            Told::Disk => F::Disk {},
+            Told::Clock => F::Clock {},
+            Told::Partition { partition, ref state, reason, .. } => F::Partition {
+                partition,
+                leader: state.leader,
+                epoch: state.leader_epoch,
+                replicas: &state.replicas,
+                isr: &state.isr,
+                elr: &state.elr,
+                reason: format!("{reason:?}"),
+            },
+            Told::Leads { partition, epoch, offset } => F::Leads { partition, epoch, offset },
+            Told::Follows { partition, epoch, leader } => F::Follows { partition, epoch, leader },
+            Told::Truncated { partition, from, to, watermark } => {
+                F::Truncated { partition, from, to, watermark }
             }
-            Told::Leads { partition, epoch, offset } => {
-                ("leads", json!({ "partition": partition, "epoch": epoch, "offset": offset }))
+            Told::Topic { ref topic, exists } => F::Topic { topic, exists },
+            Told::Setting { ref resource, ref name, ref value } => {
+                F::Setting { resource, name, value: value.as_deref() }
             }
-            Told::Follows { partition, epoch, leader } => {
-                ("follows", json!({ "partition": partition, "epoch": epoch, "leader": leader }))
+            Told::Fenced { broker, reason } => F::Fenced { broker, reason: format!("{reason:?}") },
+            Told::Unfenced { broker } => F::Unfenced { broker },
+            Told::Registered { broker, clean } => F::Registered { broker, clean },
+            Told::Leaving { broker } => F::Leaving { broker },
+            Told::Controller { active, epoch } => F::Controller { active, epoch },
+            Told::Elected { epoch, ref votes } => F::Elected { epoch, votes },
+            Told::Group { ref group, state, generation } => F::Group { group, state, generation },
+            Told::Joined { ref group, ref client } => F::Joined { group, client },
+            Told::Left { ref group, ref member, ref why } => F::Left { group, member, why },
+            Told::Assigned { ref group, generation, ref members } => {
+                let members = members.iter().map(|(client, partitions)| Member { client, partitions });
+                F::Assigned { group, generation, members: members.collect() }
             }
-            Told::Truncated { partition, from, to, watermark } => (
-                "truncated",
-                json!({ "partition": partition, "from": from, "to": to, "watermark": watermark }),
-            ),
-            Told::Topic { topic, exists } => ("topic", json!({ "topic": &**topic, "exists": exists })),
-            Told::Setting { resource, name, value } => {
-                ("setting", json!({ "resource": resource, "name": name, "value": value }))
-            }
-            Told::Fenced { broker, reason } => {
-                ("fenced", json!({ "broker": broker, "reason": format!("{reason:?}") }))
-            }
-            Told::Unfenced { broker } => ("unfenced", json!({ "broker": broker })),
-            Told::Registered { broker, clean } => ("registered", json!({ "broker": broker, "clean": clean })),
-            Told::Leaving { broker } => ("leaving", json!({ "broker": broker })),
-            Told::Controller { active, epoch } => ("controller", json!({ "active": active, "epoch": epoch })),
-            Told::Elected { epoch, votes } => ("elected", json!({ "epoch": epoch, "votes": votes })),
+            Told::Owns { ref partitions, lost } => F::Owns { partitions, lost },
+            Told::Position { partition, from, to } => F::Position { partition, from, to },
+            Told::Transaction { ref id, state } => F::Transaction { id, state },
             Told::Acknowledged { partition, count, since } => {
-                ("acknowledged", json!({ "partition": partition, "count": count, "since": micros(*since) }))
+                F::Acknowledged { partition, count, since: micros(since) }
             }
-            other => other.client_fields(),
         }
     }
-
-    /// The same of what concerns consumers, groups and transactions.
-    fn client_fields(&self) -> (&'static str, Value) {
-        match self {
-            Told::Group { group, state, generation } => {
-                ("group", json!({ "group": &**group, "state": state, "generation": generation }))
-            }
-            Told::Joined { group, client } => ("joined", json!({ "group": &**group, "client": &**client })),
-            Told::Left { group, member, why } => {
-                ("left", json!({ "group": &**group, "member": &**member, "why": &**why }))
-            }
-            Told::Assigned { group, generation, members } => {
-                let member = |(client, partitions): &(Arc<str>, Vec<u32>)| json!({ "client": &**client, "partitions": partitions });
-                let members: Vec<Value> = members.iter().map(member).collect();
-                ("assigned", json!({ "group": &**group, "generation": generation, "members": members }))
-            }
-            Told::Owns { partitions, lost } => ("owns", json!({ "partitions": partitions, "lost": lost })),
-            Told::Position { partition, from, to } => {
-                ("position", json!({ "partition": partition, "from": from, "to": to }))
-            }
-            Told::Transaction { id, state } => ("transaction", json!({ "id": &**id, "state": state })),
-            _ => unreachable!("all others are written above"),
-        }
-    }
-}
-
-fn partition_fields(partition: u32, state: &PartitionState, reason: ChangeReason) -> Value {
-    json!({
-        "partition": partition,
-        "leader": state.leader,
-        "epoch": state.leader_epoch,
-        "replicas": state.replicas,
-        "isr": state.isr,
-        "elr": state.elr,
-        "reason": format!("{reason:?}"),
-    })
 }
 
 /// What happened to a process, and what it does from now on.
-fn process(event: &ProcEvent) -> Value {
+fn process(event: &ProcEvent) -> FactFields<'static> {
     let (event, state) = match event {
         ProcEvent::Started { .. } => ("started", "starting"),
         ProcEvent::Running => ("running", "running"),
@@ -285,5 +257,5 @@ fn process(event: &ProcEvent) -> Value {
         ProcEvent::Wiped => ("wiped", "down"),
         ProcEvent::Restored { .. } => ("restored", "down"),
     };
-    json!({ "event": event, "state": state })
+    FactFields::Process { event, state }
 }

@@ -10,6 +10,7 @@
 pub mod causes;
 pub mod document;
 pub mod fact;
+mod format;
 mod keys;
 mod messages;
 mod reel;

@@ -10,8 +10,8 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::fixed_steps::{FixedSteps, span};
 use super::goal::{Goal, Tried};
 use super::parts;
-use crate::runner::{self, RunOptions};
-use crate::scenario::{self, Duration, VerbKind};
+use crate::runner::{self, RunError, RunOptions};
+use crate::scenario::{self, Duration, LoadError, VerbKind};
 use crate::sweep::pool::interrupted;
 
 /// How much may be spent.
@@ -55,16 +55,24 @@ pub struct Shrunk {
     pub finished: bool,
 }
 
+/// Why a scenario that is being shrunk has no report.
+#[derive(Debug, thiserror::Error)]
+pub enum AttemptError {
+    #[error(transparent)]
+    Load(#[from] LoadError),
+    #[error("error: {0}")]
+    Run(#[from] RunError),
+}
+
 /// Runs a file; says why, if it cannot be run.
-pub fn attempt(document: &Value, seed: u64, limit: Option<Duration>) -> Result<Tried, String> {
-    let sheet =
-        scenario::parse("shrunk.json".as_ref(), document.to_string()).map_err(|why| why.to_string())?;
-    let mut scenario = sheet.variant(None).map_err(|why| why.to_string())?;
+pub fn attempt(document: &Value, seed: u64, limit: Option<Duration>) -> Result<Tried, AttemptError> {
+    let sheet = scenario::parse("shrunk.json".as_ref(), document.to_string())?;
+    let mut scenario = sheet.variant(None)?;
     if let Some(limit) = limit {
         scenario.limit = scenario.limit.min(limit);
     }
     let options = RunOptions::of_seed(seed);
-    let outcome = runner::run(&scenario, &options).map_err(|why| format!("error: {why}"))?;
+    let outcome = runner::run(&scenario, &options)?;
     Ok(Tried { report: outcome.report, waits: outcome.waits })
 }
 

@@ -150,7 +150,7 @@ mod tests {
         let text = r#"{ "title": "t", "cluster": { "brokers": 1 }, "steps": [], "variants": { "a": {} },
             "sometimes": ["LogTruncated", "BecameLeader"] }"#;
         let sheet = crate::scenario::parse("t.json".as_ref(), text.to_owned()).unwrap();
-        let apply = |variant: Option<&str>, set: &[String]| Ok(sheet.with_overrides(variant, set).unwrap());
+        let apply = |variant: Option<&str>, set: &[String]| sheet.with_overrides(variant, set);
         Plan {
             scenario: "t".into(),
             seeds: (1, 50),

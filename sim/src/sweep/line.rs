@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use reports::coverage::Sketch;
 use reports::{RunReport, Verdict};
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::{Map, Value};
 
 use super::plan::Plan;
 
@@ -36,12 +37,17 @@ pub struct Line {
 }
 
 /// Why a line cannot be added to a sweep.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Misfit {
-    /// It is no line of a run, or of one that the sweep does not have.
-    Damaged(String),
-    /// It is of another scenario, or of the same with other overrides.
-    Foreign,
+#[derive(Debug, thiserror::Error)]
+pub enum LineError {
+    #[error("not a line of JSON: {0}")]
+    NotJson(serde_json::Error),
+    /// A key is absent, or its value has another type.
+    #[error("the line of a run lacks \"{0}\"")]
+    MissingKey(&'static str),
+    #[error("seed {seed} with variant {} and matrix {matrix} is no run of this sweep", variant.as_deref().unwrap_or("none"))]
+    NotInPlan { seed: u64, variant: Option<String>, matrix: Box<Value> },
+    #[error("this run is of another scenario, or was made with other --set or --mutant options")]
+    OtherScenario,
 }
 
 /// Something that a checker found.
@@ -57,6 +63,35 @@ pub struct Found {
     pub at_seconds: f64,
     /// How many.
     pub count: u64,
+}
+
+/// The format of a line of `sweep --jsonl`. The names and the order of its fields are a public interface.
+#[derive(Serialize)]
+struct LineJson<'a> {
+    of: &'a str,
+    variant: Option<&'a str>,
+    matrix: &'a Map<String, Value>,
+    seed: u64,
+    verdict: &'static str,
+    why: &'a str,
+    digest: &'a str,
+    virtual_seconds: f64,
+    frames: u64,
+    violations: Vec<FoundJson<'a>>,
+    events: &'a BTreeSet<String>,
+    states: u64,
+    sketch: String,
+    line: usize,
+    reproduce: Option<String>,
+}
+
+#[derive(Serialize)]
+struct FoundJson<'a> {
+    name: &'a str,
+    promised: bool,
+    subject: &'a str,
+    at_seconds: f64,
+    count: u64,
 }
 
 /// Why a run did not pass, in words.
@@ -116,50 +151,47 @@ impl Line {
     pub fn to_json(&self, plan: &Plan) -> Value {
         let case = &plan.cases[self.case];
         let reproduce = (self.verdict != Verdict::Pass).then(|| plan.reproduce(self.seed, self.case));
-        json!({
-            "of": plan.of,
-            "variant": case.variant,
-            "matrix": case.matrix,
-            "seed": self.seed,
-            "verdict": self.verdict.word(),
-            "why": self.why,
-            "digest": self.digest,
-            "virtual_seconds": round(self.virtual_seconds),
-            "frames": self.frames,
-            "violations": self.violations.iter().map(Found::to_json).collect::<Vec<_>>(),
-            "events": self.events,
-            "states": self.states.count(),
-            "sketch": self.states.to_text(),
-            "line": self.place,
-            "reproduce": reproduce,
-        })
+        let json = LineJson {
+            of: &plan.of,
+            variant: case.variant.as_deref(),
+            matrix: &case.matrix,
+            seed: self.seed,
+            verdict: self.verdict.word(),
+            why: &self.why,
+            digest: &self.digest,
+            virtual_seconds: round(self.virtual_seconds),
+            frames: self.frames,
+            violations: self.violations.iter().map(Found::to_json).collect(),
+            events: &self.events,
+            states: self.states.count(),
+            sketch: self.states.to_text(),
+            line: self.place,
+            reproduce,
+        };
+        reports::json::to_value(&json)
     }
 
     /// Reads what [`Line::to_json`] wrote. An error says what is missing or does not belong to the plan.
-    pub fn parse(text: &str, plan: &Plan) -> Result<Line, Misfit> {
-        let value: Value =
-            serde_json::from_str(text).map_err(|e| Misfit::Damaged(format!("not a line of JSON: {e}")))?;
+    pub fn parse(text: &str, plan: &Plan) -> Result<Line, LineError> {
+        let value: Value = serde_json::from_str(text).map_err(LineError::NotJson)?;
         // Lines of older builds do not say what they are of.
         match value["of"].as_str() {
-            Some(of) if of != plan.of => Err(Misfit::Foreign),
-            _ => Line::read(&value, plan).map_err(Misfit::Damaged),
+            Some(of) if of != plan.of => Err(LineError::OtherScenario),
+            _ => Line::read(&value, plan),
         }
     }
 
-    fn read(value: &Value, plan: &Plan) -> Result<Line, String> {
-        let lacks = |what: &str| format!("the line of a run lacks \"{what}\"");
-        let number = |key: &str| value[key].as_u64().ok_or_else(|| lacks(key));
-        let words = |key: &str| value[key].as_str().map(str::to_owned).ok_or_else(|| lacks(key));
-        let list = |key: &str| value[key].as_array().ok_or_else(|| lacks(key));
+    fn read(value: &Value, plan: &Plan) -> Result<Line, LineError> {
+        let lacks = LineError::MissingKey;
+        let number = |key: &'static str| value[key].as_u64().ok_or_else(|| lacks(key));
+        let words = |key: &'static str| value[key].as_str().map(str::to_owned).ok_or_else(|| lacks(key));
+        let list = |key: &'static str| value[key].as_array().ok_or_else(|| lacks(key));
         let matrix = value["matrix"].as_object().ok_or_else(|| lacks("matrix"))?;
         let (variant, seed) = (value["variant"].as_str(), number("seed")?);
         let of_plan = plan.cases.iter().position(|c| c.variant.as_deref() == variant && c.matrix == *matrix);
         let case = of_plan.filter(|_| (plan.seeds.0..=plan.seeds.1).contains(&seed)).ok_or_else(|| {
-            let variant = variant.unwrap_or("none");
-            format!(
-                "seed {seed} with variant {variant} and matrix {} is no run of this sweep",
-                value["matrix"]
-            )
+            let matrix = Box::new(value["matrix"].clone());
+            LineError::NotInPlan { seed, variant: variant.map(str::to_owned), matrix }
         })?;
         let verdict = words("verdict")?;
         let events: Option<BTreeSet<String>> =
@@ -188,14 +220,9 @@ impl Line {
 }
 
 impl Found {
-    fn to_json(&self) -> Value {
-        json!({
-            "name": self.name,
-            "promised": self.promised,
-            "subject": self.subject,
-            "at_seconds": round(self.at_seconds),
-            "count": self.count,
-        })
+    fn to_json(&self) -> FoundJson<'_> {
+        let Found { name, promised, subject, at_seconds, count } = self;
+        FoundJson { name, promised: *promised, subject, at_seconds: round(*at_seconds), count: *count }
     }
 
     fn parse(value: &Value) -> Option<Found> {

@@ -11,9 +11,9 @@ use reports::Verdict;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::fold::Fold;
-use super::line::{Line, Misfit};
+use super::line::{Line, LineError};
 use super::plan::Plan;
-use crate::text;
+use crate::text::{self, NotRead};
 
 /// So many runs may be merged at once: two gibibytes.
 const MOST: u64 = 1 << 28;
@@ -31,19 +31,62 @@ pub struct Merged {
     pub builds: Vec<String>,
 }
 
+const RUN_AGAIN: &str = "run that part again; its file is written anew";
+
+/// Why files cannot be merged.
+#[derive(Debug, thiserror::Error)]
+pub enum MergeError {
+    #[error(
+        "error: a sweep of {runs} runs cannot be merged, expected at most {MOST}\n  \
+         = help: merge a range of --seeds at a time"
+    )]
+    TooManyRuns { runs: u64 },
+    #[error("error: {}{}: {source}\n  = help: {RUN_AGAIN}", path.display(), source.place())]
+    Open { path: PathBuf, source: NotRead },
+    /// `line` counts from 1.
+    #[error("error: {}:{line}: {source}\n  = help: {}", path.display(), source.help())]
+    Line { path: PathBuf, line: u64, source: BadLine },
+}
+
+/// Why one line of a file cannot be merged.
+#[derive(Debug, thiserror::Error)]
+pub enum BadLine {
+    #[error(transparent)]
+    Io(#[from] std::io::Error),
+    #[error("not UTF-8 text: {0}")]
+    NotUtf8(#[from] std::str::Utf8Error),
+    #[error("the line has no end: the file is cut off")]
+    Truncated,
+    #[error(transparent)]
+    Invalid(LineError),
+    #[error("seed {seed} is of {build}, and another build, {other}, had another result")]
+    BuildsDiffer { seed: u64, build: String, other: String },
+}
+
+impl BadLine {
+    fn help(&self) -> &'static str {
+        match self {
+            BadLine::Invalid(LineError::OtherScenario) => {
+                "give --merge the scenario and the options with which all parts were made"
+            }
+            BadLine::BuildsDiffer { .. } => "run all parts with the same build (highwater --version)",
+            BadLine::Io(_) | BadLine::NotUtf8(_) | BadLine::Truncated | BadLine::Invalid(_) => RUN_AGAIN,
+        }
+    }
+}
+
 /// The bits of a run's entry that hold the index of its build in [`Merged::builds`]. The others are a hash of its result.
 const BUILD_BITS: u64 = 0xffff;
 /// The name of a build whose lines have no `build`.
 const UNNAMED_BUILD: &str = "highwater 0.1.0";
 
 /// Adds up the lines of files. An error names the file, the line and a remedy.
-pub fn merge(plan: &Plan, files: &[PathBuf]) -> Result<Merged, String> {
+pub fn merge(plan: &Plan, files: &[PathBuf]) -> Result<Merged, MergeError> {
     let mut merged = Merged::default();
     // Eight bytes a run, to tell whether it is there and whether a second one is the same.
     let size = plan.whole();
     if size > MOST {
-        let why = format!("error: a sweep of {size} runs cannot be merged, expected at most {MOST}");
-        return Err(format!("{why}\n  = help: merge a range of --seeds at a time"));
+        return Err(MergeError::TooManyRuns { runs: size });
     }
     let mut seen = vec![0_u64; size as usize];
     for path in files {
@@ -63,7 +106,7 @@ fn add(
     seen: &mut [u64],
     mut line: Line,
     build: &str,
-) -> Result<(), String> {
+) -> Result<(), BadLine> {
     let index = merged.builds.iter().position(|known| known == build).unwrap_or_else(|| {
         merged.builds.push(build.to_owned());
         merged.builds.len() - 1
@@ -78,11 +121,8 @@ fn add(
     }
     if *known != 0 {
         if *known & BUILD_BITS != index {
-            let other = &merged.builds[(*known & BUILD_BITS) as usize];
-            return Err(format!(
-                "seed {} is of {build}, and another build, {other}, had another result",
-                line.seed
-            ));
+            let other = merged.builds[(*known & BUILD_BITS) as usize].clone();
+            return Err(BadLine::BuildsDiffer { seed: line.seed, build: build.to_owned(), other });
         }
         merged.repeated += 1;
         line.verdict = Verdict::Nondeterministic;
@@ -96,38 +136,27 @@ fn add(
 fn read(
     plan: &Plan,
     path: &Path,
-    mut each: impl FnMut(Line, &str) -> Result<(), String>,
-) -> Result<(), String> {
-    let shown = path.display();
-    let remedy = "run that part again; its file is written anew";
-    let mut reader =
-        text::open(path).map_err(|e| format!("error: {shown}{}: {e}\n  = help: {remedy}", e.place()))?;
+    mut each: impl FnMut(Line, &str) -> Result<(), BadLine>,
+) -> Result<(), MergeError> {
+    let mut reader = text::open(path).map_err(|source| MergeError::Open { path: path.to_owned(), source })?;
     let mut bytes = Vec::new();
     for number in 1.. {
         bytes.clear();
-        let refuse = |why: &str, help: &str| format!("error: {shown}:{number}: {why}\n  = help: {help}");
-        if reader.read_until(b'\n', &mut bytes).map_err(|e| refuse(&e.to_string(), remedy))? == 0 {
+        let located = |source| MergeError::Line { path: path.to_owned(), line: number, source };
+        if reader.read_until(b'\n', &mut bytes).map_err(|error| located(error.into()))? == 0 {
             break;
         }
-        let text =
-            std::str::from_utf8(&bytes).map_err(|e| refuse(&format!("not UTF-8 text: {e}"), remedy))?;
+        let text = std::str::from_utf8(&bytes).map_err(|error| located(error.into()))?;
         // Files that were joined or edited have empty lines.
         if text.trim().is_empty() {
             continue;
         }
-        let line = Line::parse(text, plan).map_err(|misfit| match misfit {
-            Misfit::Damaged(_) if !text.ends_with('\n') => {
-                refuse("the line has no end: the file is cut off", remedy)
-            }
-            Misfit::Damaged(why) => refuse(&why, remedy),
-            Misfit::Foreign => refuse(
-                "this run is of another scenario, or was made with other --set or --mutant options",
-                "give --merge the scenario and the options with which all parts were made",
-            ),
+        let line = Line::parse(text, plan).map_err(|error| {
+            let is_cut_off = !text.ends_with('\n') && !matches!(error, LineError::OtherScenario);
+            located(if is_cut_off { BadLine::Truncated } else { BadLine::Invalid(error) })
         })?;
         let value: serde_json::Value = serde_json::from_str(text).unwrap_or_default();
-        each(line, value["build"].as_str().unwrap_or(UNNAMED_BUILD))
-            .map_err(|why| refuse(&why, "run all parts with the same build (highwater --version)"))?;
+        each(line, value["build"].as_str().unwrap_or(UNNAMED_BUILD)).map_err(located)?;
     }
     Ok(())
 }

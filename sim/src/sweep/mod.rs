@@ -9,6 +9,7 @@
 //! whatever order and on however many machines the runs are made, and the digests of parts add up to that of the whole.
 
 pub mod fold;
+pub mod json;
 pub mod line;
 pub mod merge;
 pub mod plan;

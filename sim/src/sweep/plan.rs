@@ -54,11 +54,25 @@ fn plain(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
+/// An argument of `--matrix` that is not of the form `POINTER=V1,V2`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("expected a place and its values, such as /topics/0/config/min.insync.replicas=1,2")]
+pub struct InvalidAxis;
+
+/// A run of a sweep that cannot be made.
+#[derive(Debug, thiserror::Error)]
+#[error("error: seed {seed}: {source}\n  = help: {reproduce}")]
+pub struct SeedError {
+    pub seed: u64,
+    pub source: RunError,
+    /// The command that repeats the run.
+    pub reproduce: String,
+}
+
 /// `POINTER=V1,V2`: values in turn. Commas inside brackets, braces and quotes belong to a value.
-pub fn axis(text: &str) -> Result<(String, Vec<String>), String> {
-    let expected = "expected a place and its values, such as /topics/0/config/min.insync.replicas=1,2";
+pub fn axis(text: &str) -> Result<(String, Vec<String>), InvalidAxis> {
     let (pointer, values) =
-        text.split_once('=').filter(|(p, v)| p.starts_with('/') && !v.is_empty()).ok_or(expected)?;
+        text.split_once('=').filter(|(p, v)| p.starts_with('/') && !v.is_empty()).ok_or(InvalidAxis)?;
     let (mut parts, mut depth, mut quoted, mut escaped) = (vec![String::new()], 0_i32, false, false);
     for c in values.chars() {
         match c {
@@ -105,13 +119,13 @@ pub fn variants(sheet: &Sheet, named: Option<&str>) -> Vec<Option<String>> {
 
 /// The cases of a scenario: each variant with each cell of the matrix. `apply` makes the scenario of a variant with
 /// overrides; `also` are options of the command line that go with each of them.
-pub fn cases(
+pub fn cases<E>(
     variants: &[Option<String>],
     overrides: &[String],
     axes: &[(String, Vec<String>)],
     also: &str,
-    apply: impl Fn(Option<&str>, &[String]) -> Result<Scenario, String>,
-) -> Result<Vec<Case>, String> {
+    apply: impl Fn(Option<&str>, &[String]) -> Result<Scenario, E>,
+) -> Result<Vec<Case>, E> {
     let mut cases = Vec::new();
     for variant in variants {
         for cell in product(axes) {
@@ -172,16 +186,14 @@ impl Plan {
     }
 
     /// Makes a run. An error is a world that cannot be built.
-    pub fn run(&self, number: u64) -> Result<Line, String> {
+    pub fn run(&self, number: u64) -> Result<Line, SeedError> {
         let (seed, case) = self.at(number);
         let reproduce = self.reproduce(seed, case);
         let options = RunOptions { reproduce, ..RunOptions::of_seed(seed) };
         match runner::run(&self.cases[case].scenario, &options) {
             Ok(outcome) => Ok(Line::of(case, &outcome.report)),
-            Err(RunError::Refused(why)) => {
-                Err(format!("error: seed {seed}: {why}\n  = help: {}", options.reproduce))
-            }
             Err(RunError::Crash(crash)) => Ok(Line::failed(case, seed, Verdict::Crash, crash.to_string())),
+            Err(source) => Err(SeedError { seed, source, reproduce: options.reproduce }),
         }
     }
 }
@@ -209,7 +221,7 @@ mod tests {
         let text =
             r#"{ "title": "t", "cluster": { "brokers": 1 }, "steps": [], "variants": { "a": {}, "b": {} } }"#;
         let sheet = crate::scenario::parse("t.json".as_ref(), text.to_owned()).unwrap();
-        let apply = |variant: Option<&str>, set: &[String]| Ok(sheet.with_overrides(variant, set).unwrap());
+        let apply = |variant: Option<&str>, set: &[String]| sheet.with_overrides(variant, set);
         let cases = cases(&variants(&sheet, None), &[], &[axis("/limit=1h,2h").unwrap()], "", apply).unwrap();
         assert_eq!(cases.len(), 6);
         assert_eq!(cases[3].arguments, " --variant a --set '/limit=2h'");

@@ -88,6 +88,17 @@ impl Shared {
     }
 }
 
+/// Why [`run`] stopped before it had made all runs.
+#[derive(Debug, thiserror::Error)]
+pub enum PoolError<E> {
+    /// The worker threads cannot be started.
+    #[error("error: {0}")]
+    Threads(rayon::ThreadPoolBuildError),
+    /// A run cannot be made.
+    #[error(transparent)]
+    Run(E),
+}
+
 /// Threads for so many jobs, or one for each core if it is 0. Thousands of them would only use up the system's.
 pub fn threads(jobs: usize) -> Result<rayon::ThreadPool, rayon::ThreadPoolBuildError> {
     const MOST: usize = 512;
@@ -96,15 +107,15 @@ pub fn threads(jobs: usize) -> Result<rayon::ThreadPool, rayon::ThreadPoolBuildE
 
 /// Makes `count` runs with so many threads (0: as many as there are cores), within so many seconds. `each` takes them in
 /// order; after ^C it also takes those that are finished behind a gap. An error is a world that cannot be built.
-pub fn run<T: Send + 'static>(
+pub fn run<T: Send + 'static, E: Send + 'static>(
     count: u64,
-    make: impl Fn(u64) -> Result<T, String> + Send + Sync + 'static,
+    make: impl Fn(u64) -> Result<T, E> + Send + Sync + 'static,
     jobs: usize,
     budget: Option<f64>,
     mut each: impl FnMut(T) -> ControlFlow<()>,
-) -> Result<Ended, String> {
+) -> Result<Ended, PoolError<E>> {
     listen();
-    let pool = threads(jobs).map_err(|e| format!("error: {e}"))?;
+    let pool = threads(jobs).map_err(PoolError::Threads)?;
     let (shared, (send, finished)) = (Arc::new(Shared::default()), mpsc::channel());
     let theirs = shared.clone();
     // The threads are left alone after ^C: what they have begun is not waited for.
@@ -130,7 +141,7 @@ pub fn run<T: Send + 'static>(
         }
         while let Some(line) = waiting.remove(&handed) {
             handed += 1;
-            let line = line.inspect_err(|_| shared.enough())?;
+            let line = line.inspect_err(|_| shared.enough()).map_err(PoolError::Run)?;
             if each(line).is_break() {
                 shared.enough();
                 return Ok(Ended::Enough);

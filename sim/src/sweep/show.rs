@@ -1,13 +1,12 @@
-//! What came of a sweep: a page of 80 columns, the end of the JSON document, and what CI systems read.
+//! What came of a sweep: a page of 80 columns, and what CI systems read.
 
 use std::fmt::Write;
 
 use reports::ci::{Case as CiCase, Failure, Outcome, Suite};
 use reports::{Verdict, terminal::WIDTH};
-use serde_json::{Map, Value, json};
 
 use super::fold::{Fold, SHOWN};
-use super::line::{Line, round};
+use super::line::Line;
 use super::plan::Plan;
 use super::pool::Ended;
 use crate::coverage::kinds;
@@ -173,60 +172,7 @@ fn foot(page: &mut String, fold: &Fold, about: &About) {
     let _ = writeln!(page, "digest of all {}", fold.digest());
 }
 
-/// What follows the runs in the JSON document.
-pub fn tail(plan: &Plan, fold: &Fold, about: &About) -> Map<String, Value> {
-    let cases: Vec<Value> = plan.cases.iter().enumerate().map(|(at, _)| case(plan, fold, at)).collect();
-    let violations = fold.violations.iter().map(|(name, tally)| {
-        let (seed, case) = tally.first;
-        let first = json!({
-            "seed": seed, "variant": plan.cases[case].variant, "matrix": plan.cases[case].matrix,
-            "reproduce": plan.reproduce(seed, case),
-        });
-        json!({ "name": name, "runs": tally.runs, "promised": tally.promised, "first": first })
-    });
-    let unseen: Vec<&str> = kinds().into_iter().filter(|name| !fold.events.contains_key(*name)).collect();
-    let value = json!({
-        "done": fold.runs,
-        "interrupted": about.ended == Ended::Interrupted,
-        "ended": ended(about.ended),
-        "digest": fold.digest(),
-        "virtual_seconds": round(fold.virtual_ms as f64 / 1e3),
-        "wall_seconds": round(about.wall_seconds),
-        "verdicts": Verdict::ALL.into_iter().map(|v| (v.word().to_owned(), fold.count(v).into())).collect::<Map<_, _>>(),
-        "passed_with_loss": fold.passed_with_loss,
-        "passed_with_duplicates": fold.passed_with_duplicates,
-        "cases": cases,
-        "violations": violations.collect::<Vec<_>>(),
-        "coverage": {
-            "states": fold.states.count(),
-            "events": fold.events,
-            "events_unseen": unseen,
-            "sometimes_missed": fold.sometimes_missed(plan),
-        },
-    });
-    match value {
-        Value::Object(map) => map,
-        _ => unreachable!("an object was made"),
-    }
-}
-
-fn case(plan: &Plan, fold: &Fold, at: usize) -> Value {
-    let counts = fold.verdicts.iter().filter(|((case, _), _)| *case == at);
-    let counts: Map<_, _> = counts.map(|((_, v), count)| (v.word().to_owned(), (*count).into())).collect();
-    json!({ "variant": plan.cases[at].variant, "matrix": plan.cases[at].matrix, "verdicts": counts })
-}
-
-fn ended(ended: Ended) -> &'static str {
-    match ended {
-        Ended::Done => "done",
-        Ended::Enough => "until-violation",
-        Ended::OutOfTime => "budget",
-        Ended::Interrupted => "interrupted",
-        Ended::Unread => "unread",
-    }
-}
-
-/// The same for CI systems: a case for each variant with its options, failed by the runs that are shown.
+/// Returns the result of a sweep for CI systems: a case for each variant with its options, failed by the runs that are shown.
 pub fn suite(plan: &Plan, fold: &Fold, about: &About, file: String) -> Suite {
     let cases = plan.cases.iter().enumerate().map(|(at, case)| {
         let runs: u64 = fold.verdicts.iter().filter(|((c, _), _)| *c == at).map(|(_, count)| count).sum();

@@ -1,0 +1,68 @@
+//! Checks the page's hand-written types of a film against real films.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use regex::Regex;
+use serde_json::Value;
+use sim::film::document::About;
+use sim::runner::{self, RunOptions};
+use sim::scenario;
+
+/// Together, the films of these labs have every key that the page reads.
+const LABS: [&str; 3] = ["consumer-group-of-two", "transaction-torn", "unclean-election"];
+
+fn film_of(lab: &str) -> Value {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../scenarios/labs/{lab}.json"));
+    let sheet = scenario::load(&path).unwrap();
+    let scenario = sheet.variant(None).unwrap();
+    let options = RunOptions::of_seed(7);
+    let mut outcome = runner::run(&scenario, &RunOptions { film: true, ..options.clone() }).unwrap();
+    sim::explain::explain(&scenario, &options, &outcome.findings, &mut outcome.report, false).unwrap();
+    let about =
+        About { program: "test", scenario: &scenario, text: &sheet.text, set: &[], report: &outcome.report };
+    serde_json::from_str(&outcome.film.as_ref().unwrap().to_json(&about)).unwrap()
+}
+
+/// Adds every key at any depth, with the TypeScript name of its value's type.
+fn collect_keys(value: &Value, keys: &mut BTreeSet<(String, &'static str)>) {
+    for item in value.as_array().into_iter().flatten() {
+        collect_keys(item, keys);
+    }
+    for (key, inner) in value.as_object().into_iter().flatten() {
+        let kind = match inner {
+            Value::Null => "null",
+            Value::Bool(_) => "boolean",
+            Value::Number(_) => "number",
+            Value::String(_) => "string",
+            Value::Array(_) | Value::Object(_) => "object",
+        };
+        keys.insert((key.clone(), kind));
+        collect_keys(inner, keys);
+    }
+}
+
+#[test]
+fn films_have_every_key_that_the_page_declares() {
+    let mut keys = BTreeSet::new();
+    for lab in LABS {
+        collect_keys(&film_of(lab), &mut keys);
+    }
+    let types = include_str!("../../page/src/film/format.ts");
+    let property = Regex::new(r#"readonly (\w+)\??: (boolean|number|string|")?( \| null)?"#).unwrap();
+    let column = Regex::new(r#""(\w+)"(?: \| "\w+")*, Column>"#).unwrap();
+    let mut declared: Vec<(&str, &str, bool)> = Vec::new();
+    for found in property.captures_iter(types) {
+        let kind = found
+            .get(2)
+            .map_or("object", |kind| if kind.as_str() == "\"" { "string" } else { kind.as_str() });
+        declared.push((found.get(1).unwrap().as_str(), kind, found.get(3).is_some()));
+    }
+    for found in column.find_iter(types) {
+        declared.extend(found.as_str().split('"').skip(1).step_by(2).map(|name| (name, "object", false)));
+    }
+    assert!(declared.len() > 100, "only {} keys were found in format.ts", declared.len());
+    let has = |name: &str, kind: &str| keys.iter().any(|(key, found)| key == name && *found == kind);
+    declared.retain(|(name, kind, nullable)| !(has(name, kind) || *nullable && has(name, "null")));
+    assert!(declared.is_empty(), "no film has these keys with these types: {declared:?}");
+}
