@@ -96,6 +96,11 @@ fn entries(text: impl Read) -> Result<SortedMap<String, String>, PropertiesError
     if bytes.len() as u64 > LARGEST {
         return Err(PropertiesError::TooLarge);
     }
+    // Without a byte-order mark, Kafka reads even valid UTF-8 as ISO-8859-1. Doing the same keeps a non-ASCII `log.dirs`
+    // pointing at the directory that Kafka or an earlier release created.
+    if !bytes.starts_with(wire::text::MARK.as_bytes()) && !wire::text::is_utf16(&bytes) {
+        bytes = bytes.into_iter().map(char::from).collect::<String>().into_bytes();
+    }
     Ok(wire::properties::load(&bytes)?)
 }
 
@@ -299,5 +304,13 @@ mod tests {
         assert!(secret.unwrap_err().to_string().contains("INSIDE has the protocol SSL"));
         let old = parse("PLAINTEXT://:9092,CONTROLLER://:9093", &[("zookeeper.connect", "x")]);
         assert!(old.unwrap_err().to_string().contains("controllers keep the metadata"));
+    }
+
+    #[test]
+    fn file_without_byte_order_mark_is_decoded_like_kafka_does() {
+        let value = |bytes: &[u8]| entries(bytes).unwrap()["log.dirs"].clone();
+        assert_eq!(value(b"log.dirs=caf\xe9"), "café");
+        assert_eq!(value("log.dirs=café".as_bytes()), "cafÃ©");
+        assert_eq!(value("\u{feff}log.dirs=café".as_bytes()), "café");
     }
 }
