@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use sim::checkers::jepsen::{History, Options, SubVia, judge};
-use sim::runner::{RunOptions, run_with_history};
+use sim::runner::{RunOptions, run};
 use sim::scenario;
 
 fn data() -> PathBuf {
@@ -79,8 +79,8 @@ fn histories_of_correct_runs_say_nothing() {
     ] {
         let sheet = scenario::load(&root.join(format!("scenarios/{file}.json"))).unwrap();
         let scenario = sheet.variant(variant).unwrap();
-        let options = RunOptions::of_seed(seed);
-        let outcome = run_with_history(&scenario, &options).unwrap();
+        let options = RunOptions { history: true, ..RunOptions::of_seed(seed) };
+        let outcome = run(&scenario, &options).unwrap();
         let text = outcome.edn.expect("it was asked for");
         assert_eq!(outcome.report.verdict, reports::Verdict::Pass, "{file}");
         let (bad, _) = found(&text, &Options::default());
@@ -105,8 +105,8 @@ fn histories_show_what_their_runs_name() {
         ("chaos/chaos-small", 7),
     ] {
         let scenario = scenario::load(&root.join(format!("{file}.json"))).unwrap().variant(None).unwrap();
-        let options = RunOptions::of_seed(seed);
-        let outcome = run_with_history(&scenario, &options).unwrap();
+        let options = RunOptions { history: true, ..RunOptions::of_seed(seed) };
+        let outcome = run(&scenario, &options).unwrap();
         let (bad, allowed) = found(&outcome.edn.expect("it was asked for"), &Options::default());
         let shown: BTreeSet<&str> = bad.union(&allowed).copied().collect();
         for violation in &outcome.report.violations {

@@ -73,7 +73,7 @@ fn what_does_not_hold_fails_the_run_and_what_cannot_be_done_is_refused_at_its_pl
     let page = String::from_utf8_lossy(&output.stdout);
     assert_eq!(output.status.code(), Some(1), "{page}");
     assert!(page.contains("EXPECTATION NOT MET") && page.contains("found leader 1"), "{page}");
-    let output = run(dir.path(), &steps(r#"{ "power_off": "broker-1" }"#), &[]);
+    let output = run(dir.path(), &steps(r#"{ "wipe": "broker-1" }"#), &[]);
     let said = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(2), "{said}");
     assert!(said.contains("s.json:4:") && said.contains("leave out --live"), "{said}");

@@ -6,7 +6,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use sim::runner::{RunOptions, run, run_unchecked};
+use sim::runner::{RunOptions, run};
 use sim::scenario::{Scenario, load};
 
 #[global_allocator]
@@ -35,8 +35,7 @@ fn cases() -> Vec<(&'static str, Scenario, Vec<u64>, usize)> {
 /// The least time that a run took with all checkers, and with none.
 fn measure(scenario: &Scenario, seed: u64, repeated: usize) -> (Duration, Duration) {
     let timed = |checked: bool| {
-        let options = RunOptions::of_seed(seed);
-        let run = if checked { run } else { run_unchecked };
+        let options = RunOptions { skip_checkers: !checked, ..RunOptions::of_seed(seed) };
         let start = cpu_time::ProcessTime::now();
         let outcome = run(scenario, &options).expect("it runs");
         (start.elapsed(), outcome.trail.end)

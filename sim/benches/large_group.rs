@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use sim::runner::build;
-use sim::runner::play::{Player, Stop};
+use sim::runner::{RunFailure, ScenarioRunner};
 use sim::scenario::load;
 use sim::world;
 use wire::drive::Nanos;
@@ -29,7 +29,7 @@ fn processor_time() -> Duration {
 }
 
 /// The longest step until `span` has passed, and how many there were.
-fn longest(stage: &mut world::Stage, span: Nanos) -> Result<(Duration, u64), Stop> {
+fn longest(stage: &mut world::Stage, span: Nanos) -> Result<(Duration, u64), RunFailure> {
     let until = stage.world().now() + span;
     let (mut longest, mut steps) = (Duration::ZERO, 0);
     while stage.world().next_at().is_some_and(|next| next <= until) {
@@ -45,7 +45,7 @@ fn measure(variant: Option<&str>) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/bench/large-group.json");
     let sheet = load(&path).expect("a scenario of this repository");
     let scenario = Arc::new(sheet.variant(variant).expect("one of its variants"));
-    let mut player = Player::new(scenario.clone(), SEED);
+    let mut player = ScenarioRunner::new(scenario.clone(), SEED);
     let world = build::world(&scenario, SEED).expect("it can be built");
     let (_, measured) = world::run_in(world::Runtime::Plain, world, async move |stage| {
         player.begin(stage).await?;
@@ -53,7 +53,7 @@ fn measure(variant: Option<&str>) {
         let member = stage.world().proc("billing.1").expect("it runs");
         stage.kill(member).await.expect("it runs");
         let second = longest(stage, REBALANCED)?;
-        Ok::<_, Stop>((first, second))
+        Ok::<_, RunFailure>((first, second))
     })
     .expect("the world runs");
     let (first, second) = measured.expect("nothing stops it");

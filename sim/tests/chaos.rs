@@ -241,5 +241,5 @@ fn a_chaos_that_is_repeated_has_no_fixed_steps() {
     let mut scenario = json("chaos/chaos-small.json");
     let steps = scenario["steps"].clone();
     scenario["steps"] = json!([{ "repeat": { "times": 2, "steps": steps } }]);
-    assert!(chaos::fixed(&scenario, &[]).unwrap_err().contains("repeats chaos"));
+    assert!(matches!(chaos::fixed(&scenario, &[]), Err(chaos::ScheduleError::RepeatedChaos(_))));
 }

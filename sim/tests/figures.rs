@@ -166,7 +166,7 @@ fn a_run_that_shows_nothing_does_not_pass() {
     passes(&sheet(topic.clone(), nobody.clone(), meant));
     // That nothing failed or was lost says nothing if nothing was sent.
     let hollow = json!([{ "wait": "3s" }, { "expect": { "client": "shop", "failed": 0, "lost": 0 } }]);
-    fails(&sheet(topic.clone(), nobody, hollow), "shop shows nothing");
+    fails(&sheet(topic.clone(), nobody, hollow), "shop made no progress");
     let never_started = json!({ "shop": { "producer": { "topic": "orders", "start": "later" } } });
     passes(&sheet(topic.clone(), never_started, steps));
     let aborts = json!({ "from": "orders", "to": "orders", "group": "billing", "abort_every": 1 });
@@ -178,7 +178,7 @@ fn a_run_that_shows_nothing_does_not_pass() {
         "billing": { "consumer": { "partitions": ["orders-0"], "from": "beginning" } },
     });
     let cut = json!([{ "cut": { "between": [["billing"], ["brokers"]] } }, { "wait": "3s" }]);
-    fails(&sheet(topic, deaf, cut), "billing shows nothing");
+    fails(&sheet(topic, deaf, cut), "billing made no progress");
 }
 
 #[test]
@@ -195,7 +195,7 @@ fn a_client_with_a_wrong_name_or_address_is_told_which() {
         (json!({ "producer": { "topic": "orders", "partition": 1 } }), no_partition),
         (
             json!({ "producer": { "topic": "orders", "config": astray } }),
-            "no broker told it who leads orders",
+            "it received no metadata for orders",
         ),
         (json!({ "transactional": { "from": "orders", "to": "payments", "group": "g" } }), no_topic),
         (json!({ "transactional": { "from": "payments", "to": "orders", "group": "g" } }), no_topic),

@@ -4,8 +4,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use reports::Verdict;
-use sim::runner::play::{Player, Stop};
 use sim::runner::{self, RunOptions, build};
+use sim::runner::{RunFailure, ScenarioRunner};
 use sim::scenario::{self, Client, ClientKind, Scenario};
 use sim::world;
 
@@ -126,17 +126,17 @@ fn a_kill_takes_nine_seconds_and_a_stop_less_than_one() {
 /// Plays a scenario up to a step, clones world and player there, and plays both on.
 fn digests_of_a_clone(scenario: &Scenario, seed: u64, at: usize) -> (String, String) {
     let scenario = Arc::new(scenario.clone());
-    let player = Player::new(scenario.clone(), seed);
+    let player = ScenarioRunner::new(scenario.clone(), seed);
     let world = build::world(&scenario, seed).unwrap();
     let (world, player) = world::run(world, async move |stage| {
         let mut player = player;
         player.begin(stage).await?;
-        while player.played() < at && player.step(stage).await? {}
-        Ok::<Player, Stop>(player)
+        while player.steps_executed() < at && player.step(stage).await? {}
+        Ok::<ScenarioRunner, RunFailure>(player)
     })
     .unwrap();
     let player = player.unwrap();
-    let rest = |world: world::World, player: Player| {
+    let rest = |world: world::World, player: ScenarioRunner| {
         let (world, ended) = world::run(world, async move |stage| {
             let mut player = player;
             while player.step(stage).await? {}
@@ -153,7 +153,7 @@ fn digests_of_a_clone(scenario: &Scenario, seed: u64, at: usize) -> (String, Str
 fn a_world_that_was_cloned_at_any_step_ends_with_the_same_digest() {
     let scenario = sheet("kill-broker-1").variant(None).unwrap();
     let never_cloned = runner::run(&scenario, &options(7)).unwrap().trail.end;
-    let steps = Player::new(Arc::new(scenario.clone()), 7).len();
+    let steps = ScenarioRunner::new(Arc::new(scenario.clone()), 7).step_count();
     assert!(steps >= 10);
     for at in 0..10 {
         let (clone, original) = digests_of_a_clone(&scenario, 7, at);

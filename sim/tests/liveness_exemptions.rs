@@ -2,12 +2,13 @@
 //! not to the same configuration without that sequence.
 
 use std::path::Path;
+use std::sync::{Arc, Mutex};
 
 use reports::Verdict;
 use serde_json::{Value, json};
 use sim::explore::excuse::{self, Excuse, Subject};
+use sim::runner::ScenarioRunner;
 use sim::runner::group_history::GroupHistory;
-use sim::runner::play::Player;
 use sim::runner::script::Script;
 use sim::runner::view::Look;
 use sim::runner::{self, RunOptions};
@@ -21,16 +22,12 @@ struct Probe {
 }
 
 impl Script for Probe {
-    fn before_run(&mut self, player: &mut Player) {
+    fn before_run(&mut self, player: &mut ScenarioRunner) {
         player.observer.group_history = Some(Box::new(GroupHistory::of(&player.scenario)));
     }
 
-    fn goes_on(&mut self, player: &mut Player, world: &World) -> bool {
+    fn add_steps(&mut self, player: &mut ScenarioRunner, world: &World) -> bool {
         self.found = self.subjects.iter().map(|of| excuse::of(of, &Look { player, world })).collect();
-        false
-    }
-
-    fn excuses(&mut self, _: &Player, _: &World) -> bool {
         false
     }
 }
@@ -44,10 +41,12 @@ fn parse(document: &Value) -> Scenario {
 fn exemptions(document: &Value, subjects: &[Subject]) -> Vec<Option<Excuse>> {
     let mut document = document.clone();
     document["finally"] = json!({ "within": "1s" });
-    let probe = Probe { subjects: subjects.to_vec(), found: Vec::new() };
-    let (outcome, probe) = runner::run_on(&parse(&document), &RunOptions::of_seed(1), probe).unwrap();
+    let probe = Arc::new(Mutex::new(Probe { subjects: subjects.to_vec(), found: Vec::new() }));
+    let options = RunOptions { script: Some(probe.clone()), ..RunOptions::of_seed(1) };
+    let outcome = runner::run(&parse(&document), &options).unwrap();
+    let probe = probe.lock().unwrap();
     assert!(!probe.found.is_empty(), "{}", reports::terminal::render(&outcome.report));
-    probe.found
+    probe.found.clone()
 }
 
 fn of_lag(document: &Value) -> Option<Excuse> {

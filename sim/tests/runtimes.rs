@@ -16,7 +16,9 @@ fn every_lab_has_one_digest_in_both_runtimes() {
         let sheet = scenario::load(&path).unwrap_or_else(|e| panic!("{e}"));
         let scenario = sheet.variant(None).expect("the sheet as it stands");
         let options = RunOptions::of_seed(3);
-        let digest = |runtime| runner::run_in(runtime, &scenario, &options).expect("it runs").report.digest;
+        let digest = |runtime| {
+            runner::run(&scenario, &RunOptions { runtime, ..options.clone() }).expect("it runs").report.digest
+        };
         assert_eq!(digest(Runtime::Plain), digest(Runtime::Madsim), "{}", path.display());
         compared += 1;
     }

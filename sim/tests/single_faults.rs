@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use reports::{RunReport, Verdict};
 use sim::runner::hostile::{Counts, Hostile};
-use sim::runner::play::{Player, Stop};
 use sim::runner::{self, RunOptions, build};
+use sim::runner::{RunFailure, ScenarioRunner};
 use sim::{scenario, world};
 
 fn run(scenario: &scenario::Scenario, seed: u64) -> RunReport {
@@ -91,14 +91,14 @@ fn a_hostile_client_stops_nobody() {
 fn a_hostile_client_does_all_that_it_can() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/single-faults/hostile-client.json");
     let scenario = Arc::new(scenario::load(&path).unwrap().variant(None).unwrap());
-    let mut player = Player::new(scenario.clone(), 3);
+    let mut player = ScenarioRunner::new(scenario.clone(), 3);
     let world = build::world(&scenario, 3).unwrap();
     let (_, counts) = world::run(world, async move |stage| {
         player.begin(stage).await?;
-        while player.played() < 3 && player.step(stage).await? {}
+        while player.steps_executed() < 3 && player.step(stage).await? {}
         let mallory = stage.world().proc("mallory").expect("it was started");
         let machine = stage.world().machine::<Hostile>(mallory).expect("it runs");
-        Ok::<Counts, Stop>(machine.counts.clone())
+        Ok::<Counts, RunFailure>(machine.counts.clone())
     })
     .unwrap();
     let counts = counts.unwrap();
@@ -126,11 +126,11 @@ fn what_cannot_be_is_refused_in_words() {
     for (played, says) in [
         (
             r#"{ "disk": { "node": "broker-3", "fault": "bit_flip", "partition": "orders-0" } }"#,
-            "orders-0 does not lie on broker-3 now; it lies on broker-1, broker-2",
+            "orders-0 is not stored on broker-3 now; it is on broker-1, broker-2",
         ),
         (
             r#"{ "disk": { "node": "broker-1", "fault": "full", "partition": "orders-7" } }"#,
-            "orders-7 does not lie on broker-1: no node has files of it",
+            "orders-7 is not stored on broker-1: no node has files of it",
         ),
         (
             r#"{ "disk": { "node": { "leader_of": "orders-0" }, "fault": "offline", "dir": "/disks/c" } }"#,

@@ -5,7 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use sim::runner::build;
-use sim::runner::play::{Player, Stop};
+use sim::runner::script::NoScript;
+use sim::runner::{RunFailure, ScenarioRunner};
 use sim::scenario::{self, Scenario, Step, Verb, Who};
 use sim::world;
 
@@ -98,17 +99,17 @@ fn without(scenario: &Scenario, at: usize) -> Scenario {
 
 /// Whether a run ends as the lab promises.
 fn holds(scenario: &Scenario, seed: u64) -> bool {
-    let player = Player::new(Arc::new(scenario.clone()), seed);
+    let player = ScenarioRunner::new(Arc::new(scenario.clone()), seed);
     let world = build::world(scenario, seed).unwrap();
     let (_, (player, ended)) = world::run(world, async move |stage| {
         let mut player = player;
-        let ended = sim::runner::tell(&mut player, stage).await;
+        let ended = player.run_to_end(stage, &mut NoScript).await;
         (player, ended)
     })
     .unwrap();
     match ended {
-        Ok(()) => player.not_allowed().is_none(),
-        Err(Stop::Expectation(_)) => false,
+        Ok(()) => player.violation_mismatch().is_none(),
+        Err(RunFailure::Expectation(_)) => false,
         Err(other) => panic!("{}: {other:?}", scenario.name),
     }
 }

@@ -1,77 +1,80 @@
-//! The third world: a scenario file on real nodes, in real time.
+//! Runs a scenario on real nodes, in real time.
 //!
-//! The file, its clients, its checkers and its report are those of the simulator. The nodes are processes with sockets
-//! and files: Highwater's own ([`server::Cluster`]), or Apache Kafka's. What is known of them is what any client can ask
-//! a cluster, so both are judged in the same way, and what nobody can ask is refused before anything starts ([`able`]).
-//!
-//! - [`run`] tells the whole story; `play.rs` has the steps, `expect.rs` the expectations, `finish.rs` the end.
-//! - `nodes.rs` says what a world of nodes can do, `ours.rs` and `kafka.rs` are the two.
-//! - `survey.rs` asks the cluster how it stands, and `look.rs` answers expectations with it.
+//! The steps, clients, checkers and report are those of [`sim::runner`]. This crate provides its
+//! [`Environment`](sim::runner::environment::Environment) over nodes with sockets and files: Highwater's own
+//! ([`server::Cluster`]) or Apache Kafka's. Their state is known from admin requests and from their log segments, so both
+//! are checked in the same way. [`check`] refuses what they do not support before anything starts.
 
-pub mod able;
-mod ask;
-mod begin;
-mod cast;
-mod command;
-mod expect;
-mod finish;
+mod admin;
+mod capabilities;
+mod environment;
+mod error;
+mod highwater;
 mod kafka;
-mod look;
 mod nodes;
-mod ours;
-mod play;
-mod report;
-mod survey;
+mod probe;
+mod processes;
+mod segments;
+mod snapshot;
+mod view;
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::mpsc::channel;
 
 use reports::RunReport;
-use server::Clock;
+use sim::runner::environment::{ConditionInputs, Environment};
 use sim::runner::handle::Handle;
+use sim::runner::{RunOptions, ScenarioRunner};
 use sim::scenario::Scenario;
 
-use nodes::Nodes;
+pub use capabilities::{NodeKind, check};
+use environment::LiveEnvironment;
+pub use error::{KafkaError, LiveError};
 
-/// What a run is asked for besides its scenario.
+/// The options of a run on real nodes.
 #[derive(Clone, Debug, Default)]
 pub struct Options {
-    /// What is drawn by chance in the file is drawn from it. Nothing else in a real world can be had again.
+    /// Decides the scenario's random values. It does not make the run repeatable.
     pub seed: u64,
-    /// Apache Kafka's directory, if its nodes are to run.
+    /// The directory in which Apache Kafka is installed. Without it, Highwater's nodes run.
     pub kafka_home: Option<PathBuf>,
-    /// The line that runs it again.
+    /// The command line that runs the scenario again, for the report.
     pub reproduce: String,
-    /// Whether the clients' history is kept.
+    /// Fills [`Outcome::edn`].
     pub history: bool,
-    /// For whoever waits for the run.
+    /// Publishes the progress of the run, and lets another thread interrupt it.
     pub handle: Option<Arc<Handle>>,
 }
 
-/// What a run gives.
+/// The result of a run on real nodes.
 #[derive(Clone, Debug)]
 pub struct Outcome {
-    /// What is told of it.
+    /// The report. It has no digest, since no two runs are equal.
     pub report: RunReport,
-    /// The clients' history as EDN, if that was asked for.
+    /// The clients' history as EDN, if [`Options::history`] is set.
     pub edn: Option<String>,
 }
 
-/// Runs a scenario that [`able::check`] has let pass. `Err`: in words, why there is no cluster to run it on.
-pub fn run(scenario: &Scenario, options: &Options) -> Result<Outcome, String> {
-    let scenario = Arc::new(scenario.drawn(options.seed).map_err(|problem| problem.to_string())?);
-    let (tell, told) = channel();
-    let clock = Clock::default();
-    let nodes: Arc<dyn Nodes> = match &options.kafka_home {
-        Some(home) => Arc::new(kafka::Kafka::start(home, &scenario)?),
-        None => Arc::new(ours::Ours::start(&scenario, options.seed, clock, &tell)?),
+/// Runs a scenario on a new cluster, which is removed at the end.
+pub fn run(scenario: &Scenario, options: &Options) -> Result<Outcome, LiveError> {
+    let run_options = RunOptions {
+        history: options.history,
+        handle: options.handle.clone(),
+        ..RunOptions::of_seed(options.seed)
     };
-    let mut live = play::Live::new(scenario, nodes, clock, options, (tell, told));
-    if options.history {
-        live.player.keep_history();
+    let scenario = Arc::new(sim::runner::drawn(scenario, &run_options)?);
+    let mut env = LiveEnvironment::start(scenario.clone(), options.seed, options.kafka_home.as_deref())?;
+    let mut runner = ScenarioRunner::with_options(scenario.clone(), &run_options);
+    let result = runner.run_blocking(&mut env);
+
+    env.refresh(&mut runner, &ConditionInputs::consumption(&scenario));
+    let mut report = runner.report(&env, &result, &options.reproduce);
+    report.wall_seconds = report.virtual_seconds;
+    report.events = env.event_count;
+    report.options.insert("nodes".to_owned(), env.nodes.description());
+    for partition in &mut report.partitions {
+        // Clients see only the high watermark.
+        partition.log_end = None;
     }
-    let ended = live.tell();
-    let report = report::of(&mut live, ended, options);
-    Ok(Outcome { report, edn: live.player.observer.take_history() })
+    Ok(Outcome { report, edn: runner.observer.take_history() })
 }

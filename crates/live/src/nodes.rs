@@ -1,47 +1,48 @@
-//! What a world of real nodes can do.
+//! The interface that Highwater's and Apache Kafka's nodes have in common.
 
 use std::path::Path;
 use std::sync::Arc;
 
 use server::network::Network;
+use sim::runner::environment::EnvironmentError;
 
-/// Where a node's process stands.
+use crate::NodeKind;
+
+/// The state of a node's process.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum State {
-    /// It was ended.
+pub(crate) enum NodeState {
+    /// Killed or stopped.
     Down,
-    /// It ended by itself. In words, why.
-    Halted(String),
-    /// The node stopped on an assertion, with this message.
-    Crashed(String),
-    /// It stands still.
-    Paused,
-    /// It runs. Whether it serves, the cluster knows.
+    /// Alive, and known not to be serving yet.
+    Starting,
+    /// Alive. A broker may be fenced.
     Up,
+    Paused,
+    /// Ended by itself, for this reason.
+    Halted(String),
+    /// Ended on a failed assertion, with this message.
+    Crashed(String),
 }
 
-/// The nodes of a scenario's cluster, as processes that can be broken. Names are the scenario's.
+/// The nodes of a scenario's cluster, by the names that the scenario gives them.
 pub(crate) trait Nodes: Send + Sync {
-    /// Starts one that does not run, and waits for nothing.
-    fn start(&self, name: &str) -> Result<(), String>;
-    /// kill -9.
-    fn kill(&self, name: &str) -> Result<(), String>;
-    /// SIGTERM, and waits until it has ended.
-    fn stop(&self, name: &str) -> Result<(), String>;
-    /// SIGSTOP.
-    fn pause(&self, name: &str) -> Result<(), String>;
-    /// SIGCONT.
-    fn resume(&self, name: &str) -> Result<(), String>;
-    /// Where its process stands.
-    fn state(&self, name: &str) -> State;
-    /// Whether one that was started has come so far that only the cluster decides when it serves.
-    fn has_begun(&self, name: &str) -> bool;
-    /// The ways to them.
+    fn kind(&self) -> NodeKind;
+    /// Returns the implementation and its version, for the report.
+    fn description(&self) -> String;
+    /// Starts a node, without waiting until it serves.
+    fn start(&self, name: &str) -> Result<(), EnvironmentError>;
+    /// Sends SIGKILL and waits for the end.
+    fn kill(&self, name: &str) -> Result<(), EnvironmentError>;
+    /// Kills a node and discards all writes that it had not synced.
+    fn power_off(&self, name: &str) -> Result<(), EnvironmentError>;
+    /// Sends SIGTERM and waits for the end.
+    fn stop(&self, name: &str) -> Result<(), EnvironmentError>;
+    fn pause(&self, name: &str) -> Result<(), EnvironmentError>;
+    fn resume(&self, name: &str) -> Result<(), EnvironmentError>;
+    fn state(&self, name: &str) -> NodeState;
+    /// Returns whether a node was started and its runtime is still loading it.
+    fn is_launching(&self, name: &str) -> bool;
     fn network(&self) -> &Arc<Network>;
-    /// The directory that holds a directory for each node, in which its disk is.
+    /// Returns the directory that has each node's disk as a subdirectory of the node's name.
     fn dir(&self) -> &Path;
-    /// Whether they tell themselves what happens in them.
-    fn speak(&self) -> bool;
-    /// What they are, for the report.
-    fn about(&self) -> String;
 }

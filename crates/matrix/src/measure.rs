@@ -35,7 +35,7 @@ pub enum MeasureError {
 
 /// Runs a seed. `None` is a run that came to no end, an error a world that cannot be built.
 pub fn measure(scenario: &Scenario, producer: &str, seed: u64) -> Result<Option<Measured>, MeasureError> {
-    let outcome = match runner::run_with_history(scenario, &RunOptions::of_seed(seed)) {
+    let outcome = match runner::run(scenario, &RunOptions { history: true, ..RunOptions::of_seed(seed) }) {
         Ok(outcome) => outcome,
         Err(RunError::Crash(_)) => return Ok(None),
         Err(source) => return Err(MeasureError::Run { seed, source }),

@@ -9,9 +9,8 @@ use std::sync::Arc;
 
 use sim::runner::build;
 use sim::runner::evaluate;
-use sim::runner::expectation::expectation_text;
-use sim::runner::play::{Player, Stop};
 use sim::runner::view::Look;
+use sim::runner::{RunFailure, ScenarioRunner};
 use sim::scenario::{Client, ClientKind, Command, Expect, Pattern, Scenario, Step, Verb, Who};
 use sim::world::{self, ProcId, ProcState, Runtime, Stage, World};
 use wire::sorted::SortedSet;
@@ -71,8 +70,8 @@ pub fn grade(exercise: &Scenario, session: &Scenario, seed: u64) -> Result<Grade
     let drawn = |scenario: &Scenario| scenario.drawn(seed).map_err(|problem| problem.to_string());
     let (exercise, mut session) = (drawn(exercise)?, drawn(session)?);
     let steps = written_out(&std::mem::take(&mut session.steps))?;
-    let world = build::world(&session, seed)?;
-    let player = Player::new(Arc::new(session), seed);
+    let world = build::world(&session, seed).map_err(|e| e.to_string())?;
+    let player = ScenarioRunner::new(Arc::new(session), seed);
     let examiner = Examiner::new(goals(&exercise)?);
     let told = world::run_in(Runtime::Plain, world, async move |stage| {
         let (mut player, mut examiner) = (player, examiner);
@@ -80,10 +79,7 @@ pub fn grade(exercise: &Scenario, session: &Scenario, seed: u64) -> Result<Grade
         (examiner, ended)
     });
     let (_, (examiner, ended)) = told.map_err(|crash| crash.to_string())?;
-    let failed = ended.err().map(|stop| match stop {
-        Stop::Expectation(why) | Stop::Liveness(why) | Stop::Crash(why) => why,
-        Stop::Interrupted => "interrupted".to_owned(),
-    });
+    let failed = ended.err().map(|failure| failure.to_string());
     Ok(Grade { marks: examiner.marks, failed })
 }
 
@@ -145,7 +141,7 @@ fn goals(exercise: &Scenario) -> Result<Vec<Goal>, String> {
                 continue;
             }
             Verb::Expect(expect) => {
-                let text = expectation_text(expect).trim_start_matches("expect ").to_owned();
+                let text = expect.to_string();
                 (text, Wanted::Holds(expect.clone()))
             }
             Verb::Command(command) if reads(command) => (command.line.clone(), Wanted::Read(command.clone())),
@@ -197,10 +193,10 @@ impl Examiner {
 
     async fn examine(
         &mut self,
-        player: &mut Player,
+        player: &mut ScenarioRunner,
         stage: &mut Stage,
         steps: Vec<Step>,
-    ) -> Result<(), Stop> {
+    ) -> Result<(), RunFailure> {
         player.begin(stage).await?;
         for step in steps {
             self.look(player, stage.world(), false);
@@ -217,18 +213,23 @@ impl Examiner {
     }
 
     /// A step of the session. One that does not hold does not end the examination.
-    async fn play(&mut self, player: &mut Player, stage: &mut Stage, step: Step) -> Result<(), Stop> {
+    async fn play(
+        &mut self,
+        player: &mut ScenarioRunner,
+        stage: &mut Stage,
+        step: Step,
+    ) -> Result<(), RunFailure> {
         let command = if let Verb::Command(command) = &step.verb { Some(command.clone()) } else { None };
-        player.add(step);
+        player.add_step(step);
         match player.step(stage).await {
-            Ok(_) | Err(Stop::Expectation(_)) => {}
+            Ok(_) | Err(RunFailure::Expectation(_)) => {}
             Err(other) => return Err(other),
         }
         let Some(command) = command.filter(|command| command.words[0] == "kafka-console-consumer") else {
             return Ok(());
         };
         if let Some(name) = &command.background {
-            let names = player.names_of(stage.world(), &Who::Name(name.clone())).unwrap_or_default();
+            let names = player.resolve(stage.world(), &Who::Name(name.clone())).unwrap_or_default();
             let proc = names.last().and_then(|name| stage.world().proc(name));
             self.running.extend(proc.map(|proc| (proc, command.words.clone())));
         } else if let Some(output) = player.reports.last().and_then(|report| report.output.clone()) {
@@ -246,15 +247,15 @@ impl Examiner {
     /// Time passes, at most so much, until something holds.
     fn pass(
         &mut self,
-        player: &mut Player,
+        player: &mut ScenarioRunner,
         stage: &mut Stage,
         span: u64,
-        enough: impl Fn(&Player, &World) -> bool,
-    ) -> Result<(), Stop> {
+        enough: impl Fn(&ScenarioRunner, &World) -> bool,
+    ) -> Result<(), RunFailure> {
         let mut left = span;
         while left > 0 && !enough(player, stage.world()) {
             let next = left.min(GLANCE);
-            player.pass(stage, next)?;
+            player.run_for(stage, next)?;
             left -= next;
             self.look(player, stage.world(), false);
         }
@@ -262,14 +263,20 @@ impl Examiner {
     }
 
     /// What the session itself expects: it waits for that, as it did, and goes on in any case.
-    fn expect(&mut self, player: &mut Player, stage: &mut Stage, expect: &Expect) -> Result<(), Stop> {
-        let holds = |player: &Player, world: &World| evaluate::holds(expect, &Look { player, world }).is_ok();
+    fn expect(
+        &mut self,
+        player: &mut ScenarioRunner,
+        stage: &mut Stage,
+        expect: &Expect,
+    ) -> Result<(), RunFailure> {
+        let holds =
+            |player: &ScenarioRunner, world: &World| evaluate::holds(expect, &Look { player, world }).is_ok();
         self.pass(player, stage, expect.within.map_or(0, |within| within.0), holds)?;
         self.pass(player, stage, expect.holds_for.map_or(0, |span| span.0), |_, _| false)
     }
 
     /// Looks at the next goals. At the end the clients have stopped, and everything was read.
-    fn look(&mut self, player: &Player, world: &World, at_end: bool) {
+    fn look(&mut self, player: &ScenarioRunner, world: &World, at_end: bool) {
         self.collect(player, world);
         let (now, present) = (world.now().0, down(player, world));
         while let Some(goal) = self.goals.get(self.next) {
@@ -304,7 +311,7 @@ impl Examiner {
     }
 
     /// Consumers that have ended since have said what they read.
-    fn collect(&mut self, player: &Player, world: &World) {
+    fn collect(&mut self, player: &ScenarioRunner, world: &World) {
         let ended = |proc: &ProcId| matches!(world.state(*proc), ProcState::Down | ProcState::Halted);
         let (done, running) = self.running.drain(..).partition(|(proc, _)| ended(proc));
         self.running = running;
@@ -345,9 +352,9 @@ fn in_order(patterns: &[Pattern], text: &str) -> bool {
 }
 
 /// Nodes and producers that do not run now.
-fn down(player: &Player, world: &World) -> SortedSet<String> {
+fn down(player: &ScenarioRunner, world: &World) -> SortedSet<String> {
     let is_down = |name: &String| {
-        let processes = player.names_of(world, &Who::Name(name.clone())).unwrap_or_default();
+        let processes = player.resolve(world, &Who::Name(name.clone())).unwrap_or_default();
         processes.iter().all(|process| {
             let state = world.proc(process).map(|proc| world.state(proc));
             matches!(state, None | Some(ProcState::Down | ProcState::Halted))

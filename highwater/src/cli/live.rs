@@ -4,6 +4,7 @@ use std::io::IsTerminal;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use live::NodeKind;
 use reports::RunReport;
 use sim::runner::handle::Handle;
 use sim::scenario::{Scenario, Sheet};
@@ -27,7 +28,8 @@ pub struct LiveArgs {
 
 /// Looks whether real nodes can do what a scenario wants.
 pub fn check(args: &LiveArgs, scenario: &Scenario, sheet: &Sheet) -> Result<(), String> {
-    let checked = live::able::check(scenario, args.kafka_home.is_some(), &sheet.text);
+    let nodes = if args.kafka_home.is_some() { NodeKind::ApacheKafka } else { NodeKind::Highwater };
+    let checked = live::check(scenario, nodes, &sheet.text);
     let path = sheet.path.display().to_string();
     checked.map_err(|problem| problem.render(&path, &sheet.text, std::io::stderr().is_terminal()))
 }
@@ -43,7 +45,8 @@ pub fn run(
     let kafka_home = args.live.kafka_home.clone();
     let history = args.edn.is_some();
     let options = live::Options { seed, kafka_home, reproduce, history, handle: Some(handle.clone()) };
-    let outcome = wait::for_run(handle, args.json, || live::run(scenario, &options))?;
+    let outcome =
+        wait::for_run(handle, args.json, || live::run(scenario, &options)).map_err(|e| e.to_string())?;
     if let (Some(path), Some(history)) = (&args.edn, outcome.edn) {
         std::fs::write(path, history).map_err(|e| format!("{} cannot be written: {e}", path.display()))?;
     }

@@ -117,6 +117,8 @@ pub fn run(args: &RunArgs) -> u8 {
         frame_bytes: args.pcap.is_some(),
         reproduce: reproduce(args, seed),
         handle: Some(handle.clone()),
+        history: args.edn.is_some(),
+        ..RunOptions::default()
     };
     let outcome = match wait::for_run(&handle, args.json, || explained(args, &scenario, &options)) {
         Ok(outcome) => outcome,
@@ -144,8 +146,7 @@ fn told(args: &RunArgs, path: &Path, report: &RunReport) -> u8 {
 
 /// The run, and why it found what it found.
 fn explained(args: &RunArgs, scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunError> {
-    let run = if args.edn.is_some() { runner::run_with_history } else { runner::run };
-    let mut outcome = run(scenario, options)?;
+    let mut outcome = runner::run(scenario, options)?;
     if outcome.report.verdict != Verdict::Interrupted {
         let (findings, report) = (&outcome.findings, &mut outcome.report);
         explain::explain(scenario, options, findings, report, args.verify_remedy)?;

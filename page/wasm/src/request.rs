@@ -68,8 +68,8 @@ impl From<LoadError> for Refusal {
 impl From<RunError> for Refusal {
     fn from(error: RunError) -> Refusal {
         match error {
-            RunError::Refused(why) => Refusal::plain(why),
             RunError::Crash(crash) => Refusal::Crash(crash.to_string()),
+            other => Refusal::plain(other.to_string()),
         }
     }
 }

@@ -42,7 +42,7 @@ pub fn explain(
     let scenario = &runner::drawn(scenario, options)?;
     let watched = |f: &Finding| Watch { subject: f.breach.subject.clone(), offset: f.breach.offset };
     let recordings: Vec<Recording> = explained.iter().map(|f| Recording::of(watched(f))).collect();
-    let again = runner::again(scenario, options, recordings)?;
+    let again = runner::run(scenario, &RunOptions { recordings, ..RunOptions::of_seed(options.seed) })?;
     let mut stories = Vec::new();
     let mut trials = Trials::of(scenario, options, report, findings, patient);
     for ((finding, recording), violation) in explained.iter().zip(&again.recordings).zip(&report.violations) {

@@ -10,7 +10,7 @@ use reports::{ClientReport, RunReport, StepReport};
 
 use super::remedy::Remedy;
 use crate::checkers::judge::Finding;
-use crate::runner::{self, Attempt, RunOptions};
+use crate::runner::{self, Outcome, RunOptions};
 use crate::scenario::{Client, ClientKind, Duration, Scenario, VerbKind};
 
 /// All trials together take at most this many times the length of the run. The run itself and its recording are two
@@ -29,7 +29,7 @@ pub struct Trials<'a> {
     groups: BTreeMap<String, String>,
     /// Virtual seconds that are left.
     left: f64,
-    tried: Vec<(Remedy, Attempt)>,
+    tried: Vec<(Remedy, Outcome)>,
 }
 
 impl<'a> Trials<'a> {
@@ -68,8 +68,13 @@ impl<'a> Trials<'a> {
             // What cannot be run does not help.
             let limit = Duration((longest * 1e9) as u64);
             let paced = paced(remedy.scenario.clone(), &self.report.steps);
-            let Ok(attempt) = runner::attempt(&paced, self.options, limit) else { continue };
-            self.left -= attempt.virtual_seconds;
+            let options = RunOptions {
+                time_limit: Some(limit),
+                ignore_failed_expectations: true,
+                ..RunOptions::of_seed(self.options.seed)
+            };
+            let Ok(attempt) = runner::run(&paced, &options) else { continue };
+            self.left -= attempt.report.virtual_seconds;
             let helps = self.helps(finding, &attempt);
             self.tried.push((remedy.clone(), attempt));
             if helps {
@@ -100,12 +105,12 @@ impl<'a> Trials<'a> {
         })
     }
 
-    fn helps(&self, finding: &Finding, attempt: &Attempt) -> bool {
+    fn helps(&self, finding: &Finding, attempt: &Outcome) -> bool {
         let known = |found: &Finding| self.findings.iter().any(|known| known.is_like(found));
-        attempt.ended
+        attempt.failure.is_none()
             && !attempt.findings.iter().any(|found| found.is_like(finding) || !known(found))
-            && self.report.steps.iter().all(|step| happened(step, &attempt.steps))
-            && self.are_as_busy(&attempt.clients)
+            && self.report.steps.iter().all(|step| happened(step, &attempt.report.steps))
+            && self.are_as_busy(&attempt.report.clients)
     }
 }
 

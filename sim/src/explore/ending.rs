@@ -24,9 +24,9 @@ use wire::sorted::{SortedMap, SortedSet};
 use super::Drawn;
 use super::excuse::{self, Excuse, Subject};
 use super::patience::Patience;
+use crate::runner::ScenarioRunner;
 use crate::runner::evaluate::View;
 use crate::runner::group_history::GroupHistory;
-use crate::runner::play::Player;
 use crate::runner::script::Script;
 use crate::runner::view::Look;
 use crate::scenario::{ClientKind, Duration, step_of};
@@ -297,11 +297,11 @@ fn only_damaged_lack_leaders(look: &Look<'_>) -> bool {
 }
 
 impl Script for Ending {
-    fn before_run(&mut self, player: &mut Player) {
+    fn before_run(&mut self, player: &mut ScenarioRunner) {
         player.observer.group_history = Some(Box::new(GroupHistory::of(&player.scenario)));
     }
 
-    fn after_run(&mut self, player: &Player, world: &World) {
+    fn after_run(&mut self, player: &ScenarioRunner, world: &World) {
         let mut replicas: SortedMap<i32, usize> = SortedMap::new();
         for broker in player.observer.cluster.partitions.values().flat_map(|state| &state.replicas) {
             *replicas.entry(*broker).or_default() += 1;
@@ -312,21 +312,21 @@ impl Script for Ending {
         }
     }
 
-    fn goes_on(&mut self, player: &mut Player, world: &World) -> bool {
+    fn add_steps(&mut self, player: &mut ScenarioRunner, world: &World) -> bool {
         while self.queue.is_empty() && self.part != Part::Over {
             self.write(&Look { player, world });
         }
         let Some(next) = self.queue.pop_front() else { return false };
         let index = self.before + self.written.steps().len();
         let step = step_of(&player.scenario, index, &next.step, &SortedSet::new());
-        player.add(step.unwrap_or_else(|problem| panic!("{}: {problem}", next.step)));
+        player.add_step(step.unwrap_or_else(|problem| panic!("{}: {problem}", next.step)));
         self.written.steps().push(next.step.clone());
         self.last = Some((next, world.now()));
         true
     }
 
     /// A step that nobody has to meet is not in the file: there time passes instead.
-    fn excuses(&mut self, player: &Player, world: &World) -> bool {
+    fn tolerates_failure(&mut self, player: &ScenarioRunner, world: &World) -> bool {
         let Some((Next { step, of: Some(of), spare }, since)) = self.last.take() else { return false };
         let look = Look { player, world };
         // Clients that do not depend on a damaged partition are still checked.

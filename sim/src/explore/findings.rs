@@ -1,5 +1,7 @@
 //! What went wrong in drawn scenarios, by its cause.
 
+use std::sync::{Arc, Mutex};
+
 use reports::Verdict;
 use wire::sorted::{SortedMap, SortedSet};
 
@@ -40,20 +42,22 @@ pub struct ExploreError {
 /// Draws a scenario and runs it, and writes its end meanwhile.
 pub fn run(seed: u64) -> Result<Run, ExploreError> {
     let mut drawn = draw(seed);
-    let options = RunOptions { reproduce: reproduce(seed), ..RunOptions::of_seed(seed) };
     let written = Written::default();
-    let ending = Ending::of(&drawn, written.clone());
+    let ending = Arc::new(Mutex::new(Ending::of(&drawn, written.clone())));
+    let options =
+        RunOptions { reproduce: reproduce(seed), script: Some(ending.clone()), ..RunOptions::of_seed(seed) };
     let (mut exempt_findings, mut waived_expectations) = (SortedSet::new(), SortedSet::new());
     let mut partitions_per_broker = 0;
-    let (line, cause) = match runner::run_on(&drawn.scenario, &options, ending) {
-        Ok((outcome, ending)) => {
+    let (line, cause) = match runner::run(&drawn.scenario, &options) {
+        Ok(outcome) => {
+            let ending = ending.lock().expect("a run that panics has no outcome");
             exempt_findings.extend(outcome.findings.iter().filter_map(|found| Some(found.excuse?.words())));
-            waived_expectations = ending.waived;
-            waived_expectations.extend(outcome.is_silent.then_some(SILENT_CLIENT));
+            waived_expectations = ending.waived.clone();
+            waived_expectations.extend(outcome.only_lacks_progress.then_some(SILENT_CLIENT));
             partitions_per_broker = ending.partitions_per_broker;
             let tried = Tried { report: outcome.report, waits: outcome.waits };
             // Nobody promised that the settings that were drawn let everybody's messages through.
-            let cause = if outcome.is_silent { None } else { cause(&tried) };
+            let cause = if outcome.only_lacks_progress { None } else { cause(&tried) };
             (Line::of(0, &tried.report), cause)
         }
         Err(RunError::Crash(crash)) => {

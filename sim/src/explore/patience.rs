@@ -4,7 +4,7 @@
 use broker_core::config::NODE_KEYS;
 use client::config::SETTINGS;
 
-use crate::runner::play::Player;
+use crate::runner::ScenarioRunner;
 use crate::scenario::{Client, ClientKind, Duration, DurationRange, Scenario};
 
 /// What elections, metadata and the first connections take, in milliseconds.
@@ -24,8 +24,8 @@ pub struct Patience<'a> {
 
 impl<'a> Patience<'a> {
     /// For the clients of a run.
-    pub fn of(player: &'a Player) -> Patience<'a> {
-        Patience { scenario: &player.scenario, leapt: player.leapt() / 1_000_000 }
+    pub fn of(player: &'a ScenarioRunner) -> Patience<'a> {
+        Patience { scenario: &player.scenario, leapt: player.max_clock_skew() / 1_000_000 }
     }
 
     /// Until a message gets through: those before it may have to be given up.

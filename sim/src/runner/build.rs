@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use broker_core::config::NodeConfig;
+use broker_core::config::{ConfigError, NodeConfig};
 use broker_core::io::Listener;
 use broker_core::node::NewCluster;
 use broker_core::raft::{ReplicaKey, VoterNode, VoterSet};
@@ -26,12 +26,29 @@ use crate::scenario::{
 use crate::world::chance::derive;
 use crate::world::net::is_localhost;
 use crate::world::{
-    Between, ClientBoot, ClientMaker, DiskSpec, LinkSpec, MachineMaker, Make, NodeSetup, ProcSpec, World,
-    WorldSpec,
+    Between, ClientBoot, ClientMaker, DiskSpec, LinkSpec, MachineMaker, Make, NodeSetup, ProcSpec, VerbError,
+    World, WorldSpec,
 };
 
+/// The reason why a scenario's node cannot be set up.
+#[derive(Debug, thiserror::Error)]
+pub enum BuildError {
+    #[error("{node}: {error}")]
+    Config { node: String, error: ConfigError },
+    #[error("{node}: {error}")]
+    Format { node: String, error: VerbError },
+}
+
+/// Returns a node's configuration, with the scenario's mutants.
+pub fn parsed_config(scenario: &Scenario, node: &NodeDef) -> Result<NodeConfig, BuildError> {
+    let parsed = NodeConfig::parse(&node_config(scenario, node));
+    let mut config = parsed.map_err(|error| BuildError::Config { node: node.name.clone(), error })?;
+    config.mutants = mutants::of_nodes(&scenario.cluster.mutants);
+    Ok(config)
+}
+
 /// A world with the scenario's nodes, formatted and not yet started, and the lab host.
-pub fn world(scenario: &Scenario, seed: u64) -> Result<World, String> {
+pub fn world(scenario: &Scenario, seed: u64) -> Result<World, BuildError> {
     let cost = &scenario.cluster.host;
     let mut spec = WorldSpec {
         seed,
@@ -50,9 +67,7 @@ pub fn world(scenario: &Scenario, seed: u64) -> Result<World, String> {
     let voters = first_voters(scenario, seed);
     let mut published = Vec::new();
     for node in &scenario.cluster.nodes {
-        let mut config =
-            NodeConfig::parse(&node_config(scenario, node)).map_err(|e| format!("{}: {e}", node.name))?;
-        config.mutants = mutants::of_nodes(&scenario.cluster.mutants);
+        let config = parsed_config(scenario, node)?;
         let host = world.add_host(&node.name);
         published.extend(ports_for_the_lab(&config).map(|(outside, inside)| (outside, (host, inside))));
         // Only voters are told who the voters are; the others find them (`--no-initial-controllers`).
@@ -62,7 +77,7 @@ pub fn world(scenario: &Scenario, seed: u64) -> Result<World, String> {
         proc.cost.request = Nanos(cost.request.0);
         proc.cost.kib = Nanos(cost.per_kib.0);
         let id = world.add_proc(proc);
-        world.format(id).map_err(|e| format!("{}: {e}", node.name))?;
+        world.format(id).map_err(|error| BuildError::Format { node: node.name.clone(), error })?;
     }
     let lab = world.add_host(LAB);
     for (port, to) in published {

@@ -1,4 +1,4 @@
-//! `command` steps: a kafka-* tool as a client process on the lab host, compared with what the sheet says it prints.
+//! The verbs `command` and `type`: runs a `kafka-*` tool as a client process, and checks its output.
 
 use std::sync::Arc;
 
@@ -6,253 +6,253 @@ use bytes::Bytes;
 use client::Process;
 use client::command::{CommandProcess, CommandSpec};
 use rand_core::SeedableRng;
-use reports::{CommandOutput, StepReport};
+use reports::{CommandOutput, StepReport, Tone};
 use wire::sorted::SortedMap;
 
-use super::play::{Player, Stop};
-use crate::scenario::{Command, LAB, LOG_DIR, Pattern, Scenario, Typed, Who, node_config};
-use crate::world::{ClientMaker, ProcId, ProcSpec, ProcState, Stage};
+use super::environment::{ClusterProbe, Environment, EnvironmentError, ProcessAction};
+use super::target::process_named;
+use super::{RunFailure, ScenarioRunner, TargetError};
+use crate::scenario::{Command, Duration, LAB, LOG_DIR, NodeDef, Pattern, Step, Typed, Who, node_config};
+use crate::world::{ClientMaker, ProcId, ProcSpec};
 
-/// What a command that is ended from outside exits with: 128 and SIGTERM.
+/// The exit status of a command that is stopped at its timeout: 128 + SIGTERM.
 const TERMINATED: i32 = 143;
 
-/// Runs a command and compares what it printed. One in the background runs on under its name.
-pub async fn play(
-    player: &mut Player,
-    stage: &mut Stage,
-    command: &Command,
-    number: u32,
-    report: &mut StepReport,
-) -> Result<(), Stop> {
-    let asked = command.background.clone().unwrap_or_else(|| format!("command-{number}"));
-    let name = free_name(stage, &asked);
-    let proc = launch(player, stage, command, &name).await?;
-    if name != asked && command.background.is_some() {
-        // From now on its name means the latest.
-        player.keep(&asked, &name);
-    }
-    if command.background.is_some() {
-        return Ok(());
-    }
-    let ended = player.until(stage, command.timeout.0, |_, world| {
-        matches!(world.state(proc), ProcState::Down | ProcState::Halted)
-    })?;
-    if !ended {
-        stage.stop(proc).await.map_err(|e| Stop::Expectation(e.to_string()))?;
-        player.observer.observe(stage.world_mut());
-    }
-    if command.words[0] == "kafka-features" {
-        player.note_features(stage.world());
-    }
-    let console = player.observer.consoles.remove(&proc).unwrap_or_default();
-    let exit = stage.world().exit_code(proc).unwrap_or(TERMINATED);
-    let output = CommandOutput { stdout: console.stdout, stderr: console.stderr, exit: Some(exit) };
-    let at = stage.world().now();
-    for line in output.stdout.lines().chain(output.stderr.lines()) {
-        player.observer.tell(at, "", line.to_owned(), reports::Tone::Output);
-    }
-    let found = compare(command, &output, ended);
-    report.output = Some(output);
-    found.map_err(Stop::Expectation)
+/// The reason why a `command` step does not hold.
+#[derive(Debug, PartialEq, thiserror::Error)]
+enum CommandError {
+    #[error(transparent)]
+    Target(#[from] TargetError),
+    #[error("{0} has no directory id")]
+    NoDirectoryId(String),
+    #[error("{tool} did not end within {timeout}")]
+    Timeout { tool: String, timeout: Duration },
+    #[error("{pattern} is not in its {stream}")]
+    Missing { pattern: String, stream: &'static str },
+    #[error("{pattern} is not in its {stream} in this order")]
+    OutOfOrder { pattern: String, stream: &'static str },
+    #[error("it printed {pattern}, which must not appear")]
+    Forbidden { pattern: String },
+    #[error("it exited with {found}, expected {expected}")]
+    ExitCode { found: i32, expected: i32 },
 }
 
-/// A name that no process has: a command that runs in the background again is `NAME.2`.
-fn free_name(stage: &Stage, name: &str) -> String {
-    let free = |name: &String| stage.world().proc(name).is_none();
-    let others = (2..).map(|count: u32| format!("{name}.{count}"));
-    std::iter::once(name.to_owned()).chain(others).find(free).expect("they are without end")
+impl ScenarioRunner {
+    /// Runs a command and checks its output. A background command is only started.
+    pub(super) async fn command<E: Environment>(
+        &mut self,
+        env: &mut E,
+        step: &Step,
+        command: &Command,
+        report: &mut StepReport,
+    ) -> Result<(), RunFailure> {
+        self.log_step(env.now(), step, command.line.clone());
+        // Commands are numbered in the order of the file, so those of chaos do not count.
+        self.commands += u32::from(!self.in_chaos);
+        let number = if self.in_chaos { 0 } else { self.commands };
+        let requested = command.background.clone().unwrap_or_else(|| format!("command-{number}"));
+        let name = unused_name(env.probe(), &requested);
+        let proc = self.launch_command(env, command, &name).await?;
+        if command.background.is_some() {
+            if name != requested {
+                // The requested name always refers to the latest process.
+                self.aliases.insert(requested, vec![name]);
+            }
+            return Ok(());
+        }
+        let ended = self.run_until(env, command.timeout.0, |_, probe| !probe.is_alive(proc))?;
+        if !ended {
+            env.control(proc, ProcessAction::Stop).await.map_err(RunFailure::expectation)?;
+            env.deliver_events(self);
+        }
+        if command.words[0] == "kafka-features" {
+            self.update_features(env);
+        }
+        let console = self.observer.consoles.remove(&proc).unwrap_or_default();
+        let exit = env.probe().exit_code(proc).unwrap_or(TERMINATED);
+        let output = CommandOutput { stdout: console.stdout, stderr: console.stderr, exit: Some(exit) };
+        for line in output.stdout.lines().chain(output.stderr.lines()) {
+            self.observer.tell(env.now(), "", line.to_owned(), Tone::Output);
+        }
+        let result = check_output(command, &output, ended);
+        report.output = Some(output);
+        result.map_err(RunFailure::expectation)
+    }
+
+    /// Writes to the standard input of a background command.
+    pub(super) fn type_into<E: Environment>(
+        &mut self,
+        env: &mut E,
+        step: &Step,
+        typed: &Typed,
+    ) -> Result<(), RunFailure> {
+        self.log_step(env.now(), step, format!("type into {}: {}", typed.into, typed.text.trim_end()));
+        let names = self.resolve(env.probe(), &Who::Name(typed.into.clone()))?;
+        let proc = process_named(env.probe(), names.first().unwrap_or(&typed.into))?;
+        let text = Some(typed.text.as_str()).filter(|text| !text.is_empty());
+        feed_stdin(env, proc, text, typed.ends).map_err(RunFailure::expectation)
+    }
+
+    async fn launch_command<E: Environment>(
+        &mut self,
+        env: &mut E,
+        command: &Command,
+        name: &str,
+    ) -> Result<ProcId, RunFailure> {
+        let spec = self.command_spec(env.probe(), command).map_err(RunFailure::expectation)?;
+        let words = spec.words.clone();
+        let factory: ClientMaker = Arc::new(move |boot| {
+            let mut spec = spec.clone();
+            spec.resolve(boot.resolves);
+            Ok(Process::Command(Box::new(CommandProcess::new(spec, client::Rng::from_seed(boot.seed)))))
+        });
+        let proc = env.add_process(ProcSpec::client(name, command.on.as_deref().unwrap_or(LAB), factory));
+        self.observer.command(proc, name, &words);
+        env.control(proc, ProcessAction::Start).await.map_err(RunFailure::expectation)?;
+        feed_stdin(env, proc, command.stdin.as_deref(), !command.stdin_open)
+            .map_err(RunFailure::expectation)?;
+        Ok(proc)
+    }
+
+    /// Returns a command's arguments with their placeholders expanded, and the files that it can read.
+    fn command_spec(
+        &self,
+        probe: &impl ClusterProbe,
+        command: &Command,
+    ) -> Result<CommandSpec, CommandError> {
+        let given = command.files.iter().map(|(path, text)| (path.clone(), Bytes::from(text.clone())));
+        let mut files: SortedMap<String, Bytes> = given.collect();
+        match command.words[0].as_str() {
+            "kafka-dump-log" => files.extend(self.node_files(probe, &command.words)),
+            "kafka-metadata-quorum" => files.extend(self.controller_files(probe, &command.words)),
+            _ => {}
+        }
+        let words = command.words.iter().map(|word| self.expand_placeholders(probe, word));
+        Ok(CommandSpec { words: words.collect::<Result<_, _>>()?, files, ..CommandSpec::default() })
+    }
+
+    fn node_named(&self, name: &str) -> Option<&NodeDef> {
+        self.scenario.cluster.nodes.iter().find(|node| node.name == name)
+    }
+
+    /// Reads the files that the arguments name as `broker-1:/var/lib/kafka/data/purchases-0/….log`.
+    fn node_files(&self, probe: &impl ClusterProbe, words: &[String]) -> Vec<(String, Bytes)> {
+        let read = |argument: &str| {
+            let (node, path) = argument.split_once(':')?;
+            let content = probe.read_file(&self.node_named(node)?.name, path.trim_start_matches('/'))?;
+            Some((argument.to_owned(), Bytes::from(content)))
+        };
+        words.iter().flat_map(|word| word.split(',')).filter_map(read).collect()
+    }
+
+    /// Returns the configuration and the `meta.properties` of a controller that an argument names as
+    /// `controller-104:server.properties`. Kafka's tool reads both on that controller's host.
+    fn controller_files(&self, probe: &impl ClusterProbe, words: &[String]) -> Vec<(String, Bytes)> {
+        let mut files = Vec::new();
+        for word in words {
+            let node = word.split_once(":server.properties").and_then(|(name, _)| self.node_named(name));
+            let Some(node) = node else { continue };
+            let config = node_config(&self.scenario, node);
+            let text: String = config.iter().map(|(key, value)| format!("{key}={value}\n")).collect();
+            files.push((word.clone(), Bytes::from(text)));
+            let path = meta_properties_path(&config);
+            let content = probe.read_file(&node.name, path.trim_start_matches('/'));
+            files.extend(content.map(|content| (path, Bytes::from(content))));
+        }
+        files
+    }
+
+    /// Replaces `{NODE.id}` by a node's id, and `{NODE.directory}` by the id of its metadata log directory. `NODE` is a
+    /// name, an alias or `active-controller`. Other braces are kept.
+    fn expand_placeholders(&self, probe: &impl ClusterProbe, word: &str) -> Result<String, CommandError> {
+        let mut text = String::new();
+        let mut rest = word;
+        while let Some((before, (placeholder, after))) =
+            rest.split_once('{').and_then(|(before, after)| Some((before, after.split_once('}')?)))
+        {
+            text.push_str(before);
+            text.push_str(&match placeholder.rsplit_once('.') {
+                Some((node, "id")) => self.placeholder_node(probe, node)?.id.to_string(),
+                Some((node, "directory")) => self.directory_id(probe, self.placeholder_node(probe, node)?)?,
+                _ => format!("{{{placeholder}}}"),
+            });
+            rest = after;
+        }
+        text.push_str(rest);
+        Ok(text)
+    }
+
+    fn placeholder_node(&self, probe: &impl ClusterProbe, name: &str) -> Result<&NodeDef, TargetError> {
+        let target = match name {
+            "active-controller" => Who::ActiveController,
+            name => Who::Name(name.to_owned()),
+        };
+        let node = self.resolve(probe, &target)?.first().and_then(|name| self.node_named(name));
+        node.ok_or_else(|| TargetError::NotANode(name.to_owned()))
+    }
+
+    fn directory_id(&self, probe: &impl ClusterProbe, node: &NodeDef) -> Result<String, CommandError> {
+        let path = meta_properties_path(&node_config(&self.scenario, node));
+        let content = probe.read_file(&node.name, path.trim_start_matches('/')).unwrap_or_default();
+        let text = String::from_utf8_lossy(&content);
+        let id = text.lines().find_map(|line| line.strip_prefix("directory.id="));
+        id.map(str::to_owned).ok_or_else(|| CommandError::NoDirectoryId(node.name.clone()))
+    }
 }
 
-async fn launch(
-    player: &mut Player,
-    stage: &mut Stage,
-    command: &Command,
-    name: &str,
-) -> Result<ProcId, Stop> {
-    let spec = spec_of(&player.scenario, &Simulated { player, stage }, command).map_err(Stop::Expectation)?;
-    let words = spec.words.clone();
-    let maker: ClientMaker = Arc::new(move |boot| {
-        let mut spec = spec.clone();
-        spec.resolve(boot.resolves);
-        Ok(Process::Command(Box::new(CommandProcess::new(spec, client::Rng::from_seed(boot.seed)))))
-    });
-    let host = command.on.as_deref().unwrap_or(LAB);
-    let proc = stage.world_mut().add_proc(ProcSpec::client(name, host, maker));
-    player.observer.command(proc, name, &words);
-    let start = |e: crate::world::VerbError| Stop::Expectation(e.to_string());
-    stage.start(proc).await.map_err(start)?;
-    if let Some(text) = &command.stdin {
-        stage.world_mut().stdin(proc, Bytes::from(text.clone().into_bytes())).map_err(start)?;
-    }
-    if !command.stdin_open {
-        stage.world_mut().close_stdin(proc).map_err(start)?;
-    }
-    Ok(proc)
+/// Returns `name`, or `name.2`, `name.3` and so on if a process already has it.
+fn unused_name(probe: &impl ClusterProbe, name: &str) -> String {
+    let numbered = (2..).map(|number: u32| format!("{name}.{number}"));
+    let mut candidates = std::iter::once(name.to_owned()).chain(numbered);
+    candidates.find(|name| probe.process(name).is_none()).expect("the number of processes is finite")
 }
 
-/// The hosts of a cluster's nodes, in any world, as far as commands need them.
-pub trait Hosts {
-    /// A file of a node.
-    fn file(&self, node: &str, path: &str) -> Option<Vec<u8>>;
-    /// The names of the processes that somebody stands for.
-    fn names_of(&self, who: &Who) -> Result<Vec<String>, String>;
-}
-
-struct Simulated<'a> {
-    player: &'a Player,
-    stage: &'a Stage,
-}
-
-impl Hosts for Simulated<'_> {
-    fn file(&self, node: &str, path: &str) -> Option<Vec<u8>> {
-        let world = self.stage.world();
-        world.file(world.host(node)?, path)
+fn feed_stdin<E: Environment>(
+    env: &mut E,
+    proc: ProcId,
+    text: Option<&str>,
+    close: bool,
+) -> Result<(), EnvironmentError> {
+    if let Some(text) = text {
+        env.write_stdin(proc, Bytes::from(text.to_owned()))?;
     }
-
-    fn names_of(&self, who: &Who) -> Result<Vec<String>, String> {
-        self.player.names_of(self.stage.world(), who)
-    }
-}
-
-/// A command with the files that it can read, and with words for what only the run knows.
-pub fn spec_of(scenario: &Scenario, hosts: &dyn Hosts, command: &Command) -> Result<CommandSpec, String> {
-    let mut files: SortedMap<String, Bytes> = command
-        .files
-        .iter()
-        .map(|(path, text)| (path.clone(), Bytes::from(text.clone().into_bytes())))
-        .collect();
-    if command.words[0] == "kafka-dump-log" {
-        files.extend(files_of_nodes(scenario, hosts, &command.words));
-    }
-    if command.words[0] == "kafka-metadata-quorum" {
-        files.extend(disk_of_controller(scenario, hosts, &command.words));
-    }
-    let words: Result<Vec<String>, String> =
-        command.words.iter().map(|word| filled(scenario, hosts, word)).collect();
-    Ok(CommandSpec { words: words?, files, ..CommandSpec::default() })
-}
-
-/// Writes to the standard input of a command that runs in the background.
-pub fn type_into(player: &Player, stage: &mut Stage, typed: &Typed) -> Result<(), Stop> {
-    let names = player.names_of(stage.world(), &Who::Name(typed.into.clone())).map_err(Stop::Expectation)?;
-    let name = names.first().unwrap_or(&typed.into);
-    let proc = super::who::proc_of(stage, name)?;
-    let refused = |e: crate::world::VerbError| Stop::Expectation(e.to_string());
-    if !typed.text.is_empty() {
-        stage.world_mut().stdin(proc, Bytes::from(typed.text.clone().into_bytes())).map_err(refused)?;
-    }
-    if typed.ends {
-        stage.world_mut().close_stdin(proc).map_err(refused)?;
+    if close {
+        env.close_stdin(proc)?;
     }
     Ok(())
 }
 
-/// What a tool would read that runs on the host of the controller which `--command-config` names, as in
-/// `controller-104:server.properties`: its configuration, and who its directory says that it is.
-fn disk_of_controller(scenario: &Scenario, hosts: &dyn Hosts, words: &[String]) -> Vec<(String, Bytes)> {
-    let mut found = Vec::new();
-    for word in words {
-        let Some((name, _)) = word.split_once(":server.properties") else { continue };
-        let Some(node) = scenario.cluster.nodes.iter().find(|n| n.name == name) else { continue };
-        let config = node_config(scenario, node);
-        let text: String = config.iter().map(|(key, value)| format!("{key}={value}\n")).collect();
-        found.push((word.clone(), Bytes::from(text)));
-        let path = format!("{}/meta.properties", metadata_dir(&config));
-        let file = hosts.file(name, path.trim_start_matches('/'));
-        found.extend(file.map(|bytes| (path, Bytes::from(bytes))));
-    }
-    found
+/// Returns the path of the `meta.properties` in a node's metadata log directory.
+fn meta_properties_path(config: &SortedMap<String, String>) -> String {
+    let log_dirs = config.get("log.dirs").or_else(|| config.get("log.dir"));
+    let first = log_dirs.and_then(|dirs| dirs.split(',').next()).unwrap_or(LOG_DIR);
+    format!("{}/meta.properties", config.get("metadata.log.dir").map_or(first, String::as_str))
 }
 
-fn metadata_dir(config: &SortedMap<String, String>) -> &str {
-    let dirs = config.get("log.dirs").or_else(|| config.get("log.dir"));
-    let first = dirs.and_then(|dirs| dirs.split(',').next()).unwrap_or(LOG_DIR);
-    config.get("metadata.log.dir").map_or(first, String::as_str)
-}
-
-/// A word with what only the run knows: `{controller-104.id}` is a node's id, `{controller-104.directory}` the id of
-/// its metadata log directory; `active-controller` and names that a step has kept are nodes as well.
-fn filled(scenario: &Scenario, hosts: &dyn Hosts, word: &str) -> Result<String, String> {
-    let mut text = String::new();
-    let mut rest = word;
-    while let Some((before, (asked, after))) =
-        rest.split_once('{').and_then(|(before, after)| Some((before, after.split_once('}')?)))
-    {
-        text.push_str(before);
-        match asked.rsplit_once('.') {
-            Some((who, what @ ("id" | "directory"))) => {
-                text.push_str(&known_of(scenario, hosts, who, what)?);
-            }
-            _ => {
-                text.push('{');
-                text.push_str(asked);
-                text.push('}');
-            }
-        }
-        rest = after;
-    }
-    text.push_str(rest);
-    Ok(text)
-}
-
-fn known_of(scenario: &Scenario, hosts: &dyn Hosts, who: &str, what: &str) -> Result<String, String> {
-    let whom = match who {
-        "active-controller" => Who::ActiveController,
-        name => Who::Name(name.to_owned()),
-    };
-    let names = hosts.names_of(&whom)?;
-    let node = scenario.cluster.nodes.iter().find(|n| names.first() == Some(&n.name));
-    let node = node.ok_or_else(|| format!("{who} is no node"))?;
-    if what == "id" {
-        return Ok(node.id.to_string());
-    }
-    let config = node_config(scenario, node);
-    let path = format!("{}/meta.properties", metadata_dir(&config).trim_start_matches('/'));
-    let file = hosts.file(&node.name, &path);
-    let text = file.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).unwrap_or_default();
-    let id = text.lines().find_map(|line| line.strip_prefix("directory.id="));
-    id.map(str::to_owned).ok_or_else(|| format!("{} has no directory id", node.name))
-}
-
-/// The files of nodes that a `kafka-dump-log` command names: `broker-1:/var/lib/kafka/data/purchases-0/….log`.
-fn files_of_nodes(scenario: &Scenario, hosts: &dyn Hosts, words: &[String]) -> Vec<(String, Bytes)> {
-    let mut found = Vec::new();
-    for path in words.iter().flat_map(|w| w.split(',')) {
-        let Some((node, rest)) = path.split_once(':') else { continue };
-        if !scenario.cluster.nodes.iter().any(|n| n.name == node) {
-            continue;
-        }
-        let content = hosts.file(node, rest.trim_start_matches('/'));
-        found.extend(content.map(|bytes| (path.to_owned(), Bytes::from(bytes))));
-    }
-    found
-}
-
-/// Whether a command did as the sheet says; if not, what it did instead.
-pub fn compare(command: &Command, output: &CommandOutput, ended: bool) -> Result<(), String> {
+fn check_output(command: &Command, output: &CommandOutput, ended: bool) -> Result<(), CommandError> {
     if !ended {
-        return Err(format!("{} did not end within {}", command.words[0], command.timeout));
+        return Err(CommandError::Timeout { tool: command.words[0].clone(), timeout: command.timeout });
     }
-    in_order(&command.prints, &output.stdout, "standard output")?;
-    in_order(&command.prints_error, &output.stderr, "standard error")?;
+    find_in_order(&command.prints, &output.stdout, "standard output")?;
+    find_in_order(&command.prints_error, &output.stderr, "standard error")?;
     for pattern in &command.lacks {
         if pattern.find(&output.stdout, 0).is_some() || pattern.find(&output.stderr, 0).is_some() {
-            return Err(format!("it printed {pattern}, which must not appear"));
+            return Err(CommandError::Forbidden { pattern: pattern.to_string() });
         }
     }
-    let exit = output.exit.unwrap_or(0);
-    if exit != command.exit {
-        return Err(format!("it exited with {exit}, expected {}", command.exit));
+    let found = output.exit.unwrap_or(0);
+    if found != command.exit {
+        return Err(CommandError::ExitCode { found, expected: command.exit });
     }
     Ok(())
 }
 
-fn in_order(patterns: &[Pattern], text: &str, what: &str) -> Result<(), String> {
+fn find_in_order(patterns: &[Pattern], text: &str, stream: &'static str) -> Result<(), CommandError> {
     let mut from = 0;
     for pattern in patterns {
-        from = pattern.find(text, from).ok_or_else(|| {
-            let elsewhere = if pattern.find(text, 0).is_some() { " in this order" } else { "" };
-            format!("{pattern} is not in its {what}{elsewhere}")
+        from = pattern.find(text, from).ok_or_else(|| match pattern.find(text, 0) {
+            Some(_) => CommandError::OutOfOrder { pattern: pattern.to_string(), stream },
+            None => CommandError::Missing { pattern: pattern.to_string(), stream },
         })?;
     }
     Ok(())
@@ -262,21 +262,16 @@ fn in_order(patterns: &[Pattern], text: &str, what: &str) -> Result<(), String> 
 mod tests {
     use super::*;
 
-    fn text(t: &str) -> Pattern {
-        Pattern::Text(t.to_owned())
-    }
-
     #[test]
     fn patterns_match_in_order() {
-        assert_eq!(in_order(&[text("a"), text("b")], "xaxbx", "standard output"), Ok(()));
-        assert!(
-            in_order(&[text("b"), text("a")], "xaxbx", "standard output")
-                .unwrap_err()
-                .contains("in this order")
-        );
-        assert!(
-            in_order(&[text("c")], "xaxbx", "standard output").unwrap_err().starts_with("\"c\" is not in")
-        );
-        assert!(in_order(&[text("a"), text("a")], "xaxbx", "standard output").is_err());
+        let find = |patterns: &[&str]| {
+            let patterns: Vec<Pattern> =
+                patterns.iter().map(|text| Pattern::Text((*text).to_owned())).collect();
+            find_in_order(&patterns, "xaxbx", "standard output").map_err(|error| error.to_string()).err()
+        };
+        assert_eq!(find(&["a", "b"]), None);
+        assert_eq!(find(&["b", "a"]).unwrap(), "\"a\" is not in its standard output in this order");
+        assert_eq!(find(&["c"]).unwrap(), "\"c\" is not in its standard output");
+        assert!(find(&["a", "a"]).is_some());
     }
 }

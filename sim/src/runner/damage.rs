@@ -9,8 +9,9 @@ use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC, partition_for};
 use broker_core::event::PartitionState;
 use wire::sorted::{SortedMap, SortedSet};
 
+use super::ScenarioRunner;
+use super::environment::ClusterProbe;
 use super::group_history::partition_count;
-use super::play::Player;
 use super::view::Look;
 use crate::checkers::judge::{Finding, Nodes};
 use crate::checkers::{Checker, Subject};
@@ -86,7 +87,7 @@ impl Damage {
     }
 }
 
-impl Player {
+impl ScenarioRunner {
     /// Returns what does not recover by itself.
     pub fn damage(&self, look: &Look<'_>) -> Damage {
         let partitions = &self.observer.cluster.partitions;
@@ -155,7 +156,7 @@ impl Player {
 
     /// Returns the transactions that HangingTransaction would report now without calling it a broken guarantee.
     fn exempt_hanging_transactions(&self, look: &Look<'_>) -> SortedSet<(PartitionKey, i64)> {
-        let hanging = self.hanging(look.world);
+        let hanging = look.world.hanging_transactions(self);
         let mut all: SortedSet<_> =
             hanging.found().map(|(key, producer, _)| (key.clone(), *producer)).collect();
         if !all.is_empty() {

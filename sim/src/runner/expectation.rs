@@ -1,230 +1,232 @@
-//! The step `expect`: an expectation is looked at now, until it holds, or for as long as it must.
+//! The verb `expect`: evaluates an expectation once, until it holds, or for as long as it must hold.
 
-use super::evaluate::{self, View};
-use super::play::{Player, Stop};
-use super::view::Look;
-use crate::scenario::{Expect, ExpectField, Step, Subject, Want, Who};
-use crate::world::{SimTime, Stage, World};
 use reports::StepReport;
+use wire::drive::Nanos;
 
-/// What can be told only from whole logs is looked at again after this much time, in nanoseconds, if nothing that
-/// matters happened before.
-const READ_AGAIN: u64 = 100_000_000;
-/// And after so much more for each so many records.
-const MANY: u64 = 10_000;
-/// Who waited for less than this, in nanoseconds, did not wait.
-const AT_ONCE: u64 = 50_000_000;
+use super::environment::{ClusterProbe, ConditionInputs, Environment, TimeDependence};
+use super::evaluate::{self, View};
+use super::failure::StepFailure;
+use super::{RunFailure, ScenarioRunner, TargetError};
+use crate::scenario::{Duration, Expect, ExpectField, Step, Subject, Want, Who};
 
-impl Player {
-    pub(super) fn expect(
+/// The time for which a result from whole logs is reused while no partition changes, in nanoseconds.
+const LOG_SCAN_INTERVAL: u64 = 100_000_000;
+/// The interval grows by its own length for each this many records, which bounds the cost of long runs.
+const RECORDS_PER_INTERVAL: u64 = 10_000;
+/// The timeline does not mention a wait that is shorter than this, in nanoseconds.
+const MIN_REPORTED_WAIT: u64 = 50_000_000;
+
+impl ScenarioRunner {
+    pub(super) fn expect<E: Environment>(
         &mut self,
-        stage: &mut Stage,
+        env: &mut E,
         step: &Step,
-        expect: &Expect,
+        written: &Expect,
         report: &mut StepReport,
-    ) -> Result<(), Stop> {
-        let (asked, begun) = (expectation_text(expect), stage.world().now());
-        // What a reference stands for is settled when the step begins.
-        let names_of = |who: &Who| self.names_of(stage.world(), who);
-        let expect = self.settled(names_of, expect).map_err(Stop::Expectation)?;
-        let mut eye = Eye::on(&expect);
-        let held = match expect.within {
-            Some(within) => {
-                eye.until = stage.world().now().0 + within.0;
-                self.watch(stage, within.0, eye.clock(), |player, world| eye.holds(player, world))?
-            }
-            // Everything due at this instant comes first.
+    ) -> Result<(), RunFailure> {
+        let started = env.now();
+        let expect = self.bind_targets(env.probe(), written)?;
+        let mut poller = ExpectationPoller::new(&expect);
+        let mut held = match expect.within.or(E::EXPECTATION_GRACE) {
+            Some(within) => poller.poll_until(self, env, within, true)?,
             None => {
-                self.pass(stage, 0)?;
-                eye.holds(self, stage.world())
+                // Everything that is due at this instant happens first.
+                self.run_for(env, 0)?;
+                poller.holds(self, env.probe())
             }
         };
-        let waited = stage.world().now().since(begun);
-        let held = match (held, expect.holds_for) {
-            (true, Some(span)) => {
-                eye.until = stage.world().now().0 + span.0;
-                !self.watch(stage, span.0, eye.clock(), |player, world| !eye.holds(player, world))?
-            }
-            (held, _) => held,
-        };
-        report.detail = match &eye.found {
-            Ok(text) | Err(text) => text.clone(),
-        };
-        if held {
-            let seen = asked.trim_start_matches("expect ");
-            let after = match waited.0 {
-                ..AT_ONCE => String::new(),
-                nanos => format!(" after {:.1} s", nanos as f64 / 1e9),
-            };
-            self.tell_step(stage, step, format!("as expected{after}: {seen}"));
-            return Ok(());
+        let waited = env.now().since(started);
+        if let Some(span) = expect.holds_for.filter(|_| held) {
+            held = !poller.poll_until(self, env, span, false)?;
         }
-        let within = expect.within.map_or(String::new(), |w| format!(" within {w}"));
-        Err(Stop::Expectation(not_met(&expect, &within, &eye.found.err().unwrap_or_default())))
+        let (Ok(found) | Err(found)) = poller.result;
+        if !held {
+            let within = expect.within.map_or(String::new(), |within| format!(" within {within}"));
+            return Err(unmet(format!("expected {expect}{within}"), found));
+        }
+        report.detail = found;
+        let after = match waited.0 {
+            ..MIN_REPORTED_WAIT => String::new(),
+            nanos => format!(" after {:.1} s", nanos as f64 / 1e9),
+        };
+        self.log_step(env.now(), step, format!("as expected{after}: {written}"));
+        Ok(())
     }
 
-    /// The same expectation with every reference replaced by what it stands for now.
-    pub fn settled(
-        &self,
-        names_of: impl Fn(&Who) -> Result<Vec<String>, String>,
-        expect: &Expect,
-    ) -> Result<Expect, String> {
-        let settle = |who: &Who| -> Result<Vec<Who>, String> {
-            match who {
-                Who::Name(n) if !self.kept.contains_key(n) => Ok(vec![who.clone()]),
-                who => Ok(names_of(who)?.into_iter().map(Who::Name).collect()),
-            }
-        };
-        fn want(w: &Want, settle: &dyn Fn(&Who) -> Result<Vec<Who>, String>) -> Result<Want, String> {
-            let all = |list: &[Who]| -> Result<Vec<Who>, String> {
-                let lists: Result<Vec<_>, String> = list.iter().map(settle).collect();
-                Ok(lists?.into_iter().flatten().collect())
-            };
-            Ok(match w {
-                Want::Id(who) => match settle(who)?.as_slice() {
-                    [one] => Want::Id(one.clone()),
-                    many => Want::AnyOf(many.to_vec()),
-                },
-                Want::AnyOf(list) => Want::AnyOf(all(list)?),
-                Want::Set(list) => Want::Set(all(list)?),
-                Want::Ordered(list) => Want::Ordered(all(list)?),
-                Want::HasLacks(has, lacks) => Want::HasLacks(all(has)?, all(lacks)?),
-                Want::Not(inner) => Want::Not(Box::new(want(inner, settle)?)),
-                other => other.clone(),
-            })
+    pub(super) fn check_final_expectations<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
+        for expect in &self.scenario.clone().finally.expect {
+            env.refresh(self, &inputs_of(expect));
+            let result = evaluate::holds(expect, &env.probe().view(self));
+            result.map_err(|found| unmet(format!("finally: expected {expect}"), found))?;
         }
-        let mut settled = expect.clone();
-        if let crate::scenario::Subject::Node(who) = &expect.on
-            && let [one] = settle(who)?.as_slice()
+        Ok(())
+    }
+
+    /// Replaces roles and aliases by the names that they select now, so that they do not move during the step.
+    fn bind_targets(&self, probe: &impl ClusterProbe, expect: &Expect) -> Result<Expect, TargetError> {
+        let bind = |target: &Who| match target {
+            Who::Name(name) if !self.aliases.contains_key(name) => Ok(vec![target.clone()]),
+            target => Ok(self.resolve(probe, target)?.into_iter().map(Who::Name).collect()),
+        };
+        let mut bound = expect.clone();
+        if let Subject::Node(target) = &expect.on
+            && let [node] = bind(target)?.as_slice()
         {
-            settled.on = crate::scenario::Subject::Node(one.clone());
+            bound.on = Subject::Node(node.clone());
         }
-        for (_, w) in &mut settled.fields {
-            *w = want(w, &settle)?;
+        for (_, matcher) in &mut bound.fields {
+            *matcher = bind_matcher(matcher, &bind)?;
         }
-        Ok(settled)
+        Ok(bound)
     }
 }
 
-/// What was expected, and what was found instead.
-pub fn not_met(expect: &Expect, within: &str, found: &str) -> String {
-    let expected = expectation_text(expect);
-    format!("expected {}{within}; found {found}", expected.trim_start_matches("expect "))
+fn unmet(reason: String, found: String) -> RunFailure {
+    RunFailure::Expectation(StepFailure { reason, found: Some(found) })
 }
 
-/// What can make an expectation hold, or hold no more, without an event.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Clock {
-    /// Nothing.
-    Events,
-    /// A record's processing ends.
-    Processing,
-    /// A window moves on.
-    Windows,
+fn bind_matcher(
+    matcher: &Want,
+    bind: &dyn Fn(&Who) -> Result<Vec<Who>, TargetError>,
+) -> Result<Want, TargetError> {
+    let bind_all =
+        |targets: &[Who]| targets.iter().map(bind).collect::<Result<Vec<_>, _>>().map(|all| all.concat());
+    Ok(match matcher {
+        Want::Id(target) => match bind(target)?.as_slice() {
+            [one] => Want::Id(one.clone()),
+            many => Want::AnyOf(many.to_vec()),
+        },
+        Want::AnyOf(targets) => Want::AnyOf(bind_all(targets)?),
+        Want::Set(targets) => Want::Set(bind_all(targets)?),
+        Want::Ordered(targets) => Want::Ordered(bind_all(targets)?),
+        Want::HasLacks(has, lacks) => Want::HasLacks(bind_all(has)?, bind_all(lacks)?),
+        Want::Not(inner) => Want::Not(Box::new(bind_matcher(inner, bind)?)),
+        other => other.clone(),
+    })
 }
 
-/// Looks at an expectation again and again.
-struct Eye<'a> {
+fn needs_logs(expect: &Expect) -> bool {
+    expect.any(ExpectField::needs_logs) || matches!(expect.on, Subject::Violation(_))
+}
+
+fn inputs_of(expect: &Expect) -> ConditionInputs {
+    let time = if expect.any(ExpectField::is_windowed) {
+        TimeDependence::Window
+    } else if expect.any(ExpectField::counts_processing) {
+        TimeDependence::Processing
+    } else {
+        TimeDependence::None
+    };
+    ConditionInputs {
+        time,
+        metadata: needs_logs(expect) || !matches!(expect.on, Subject::Client(_)),
+        offsets: needs_logs(expect) || expect.has(ExpectField::HighWatermark) || expect.has(ExpectField::Lag),
+        groups: if let Subject::Group(group) = &expect.on { vec![group.clone()] } else { Vec::new() },
+        quorum: matches!(expect.on, Subject::Quorum),
+    }
+}
+
+/// Evaluates an expectation repeatedly, and skips the evaluations whose result cannot have changed.
+struct ExpectationPoller<'a> {
     expect: &'a Expect,
-    /// The part that can be told at a glance, if another part cannot.
-    glance: Option<Expect>,
-    /// Whether whole logs have to be read.
-    reads: bool,
+    /// The fields that need no scan of logs, if there are any.
+    cheap_part: Option<Expect>,
+    needs_logs: bool,
     /// Whether the result depends on the committed states of partitions alone.
     metadata_only: bool,
-    /// The version of those states for which `found` was computed.
-    version: Option<u64>,
-    found: Result<String, String>,
-    /// What whole logs told last: with how many changes, when, and until when that is enough.
-    told: Option<((u64, usize), u64, u64)>,
-    /// The last instant at which it is looked at.
-    until: u64,
+    /// The version of those states for which `result` was computed.
+    metadata_version: Option<u64>,
+    /// A description of what was found; `Ok` if the expectation held.
+    result: Result<String, String>,
+    last_scan: Option<LogScan>,
+    /// The end of the current wait, in nanoseconds.
+    deadline: u64,
 }
 
-impl<'a> Eye<'a> {
-    fn on(expect: &'a Expect) -> Eye<'a> {
-        let (slow, quick): (Vec<_>, Vec<_>) =
-            expect.fields.iter().cloned().partition(|(field, _)| field.needs_logs());
-        Eye {
+/// The circumstances under which logs were last scanned. Times are in nanoseconds.
+#[derive(Clone, Copy)]
+struct LogScan {
+    /// The number of partition changes and of findings.
+    changes: (u64, usize),
+    at: u64,
+    expires_at: u64,
+}
+
+impl<'a> ExpectationPoller<'a> {
+    fn new(expect: &'a Expect) -> ExpectationPoller<'a> {
+        let cheap: Vec<_> = expect.fields.iter().filter(|(field, _)| !field.needs_logs()).cloned().collect();
+        ExpectationPoller {
             expect,
-            glance: (!quick.is_empty()).then(|| Expect { fields: quick, ..expect.clone() }),
-            reads: !slow.is_empty() || matches!(expect.on, Subject::Violation(_)),
+            cheap_part: (!cheap.is_empty()).then(|| Expect { fields: cheap, ..expect.clone() }),
+            needs_logs: needs_logs(expect),
             metadata_only: matches!(expect.on, Subject::Topic(_) | Subject::Partition(..))
                 && expect.fields.iter().all(|(field, _)| field.is_metadata()),
-            version: None,
-            found: Err(String::new()),
-            told: None,
-            until: 0,
+            metadata_version: None,
+            result: Err(String::new()),
+            last_scan: None,
+            deadline: 0,
         }
     }
 
-    fn clock(&self) -> Clock {
-        if self.expect.any(ExpectField::is_windowed) {
-            Clock::Windows
-        } else if self.expect.any(ExpectField::counts_processing) {
-            Clock::Processing
-        } else {
-            Clock::Events
-        }
+    /// Lets time pass until [`holds`](Self::holds) returns `wanted`. Returns `false` if it does not within `timeout`.
+    fn poll_until<E: Environment>(
+        &mut self,
+        runner: &mut ScenarioRunner,
+        env: &mut E,
+        timeout: Duration,
+        wanted: bool,
+    ) -> Result<bool, RunFailure> {
+        let deadline = env.now() + Nanos(timeout.0);
+        self.deadline = deadline.0;
+        env.advance(runner, deadline, &inputs_of(self.expect), |runner, probe| {
+            self.holds(runner, probe) == wanted
+        })
     }
 
-    fn holds(&mut self, player: &Player, world: &World) -> bool {
-        let version = player.observer.cluster.partitions_version;
-        if self.metadata_only && self.version.replace(version) == Some(version) {
-            return self.found.is_ok();
+    fn holds(&mut self, runner: &ScenarioRunner, probe: &impl ClusterProbe) -> bool {
+        let version = runner.observer.cluster.partitions_version;
+        if self.metadata_only && self.metadata_version.replace(version) == Some(version) {
+            return self.result.is_ok();
         }
-        if !self.reads {
-            self.found = evaluate::holds(self.expect, &Look { player, world });
-        } else if let Some(found) = self.at_a_glance(player, world) {
-            (self.found, self.told) = (found, None);
-        } else if self.is_news(player, world) {
-            let player = &player.judged(world);
-            self.found = evaluate::holds(self.expect, &Look { player, world });
+        let view = probe.view(runner);
+        if !self.needs_logs {
+            self.result = evaluate::holds(self.expect, &view);
+        } else if let Some(result) = self.result_without_logs(&view) {
+            (self.result, self.last_scan) = (result, None);
+        } else if self.begin_scan_if_due(runner, &view) {
+            let validated = runner.validated_against_logs(probe);
+            self.result = evaluate::holds(self.expect, &probe.view(&validated));
         }
-        self.found.is_ok()
+        self.result.is_ok()
     }
 
-    /// What decides without a look into logs: a part that does not hold, or a violation that was found already.
-    fn at_a_glance(&self, player: &Player, world: &World) -> Option<Result<String, String>> {
-        let look = Look { player, world };
-        if let Subject::Violation(want) = &self.expect.on {
-            let found = evaluate::holds(self.expect, &look);
-            return (found.is_ok() != matches!(want, Want::Not(_))).then_some(found);
+    /// Returns the result if logs cannot change it: a cheap field does not hold, or the violation was already found.
+    fn result_without_logs(&self, view: &dyn View) -> Option<Result<String, String>> {
+        if let Subject::Violation(matcher) = &self.expect.on {
+            let result = evaluate::holds(self.expect, view);
+            return (result.is_ok() != matches!(matcher, Want::Not(_))).then_some(result);
         }
-        evaluate::holds(self.glance.as_ref()?, &look).err().map(Err)
+        evaluate::holds(self.cheap_part.as_ref()?, view).err().map(Err)
     }
 
-    /// Whether logs may tell something else than they did last. Acknowledged records are lost when a partition gets
-    /// another leader.
-    fn is_news(&mut self, player: &Player, world: &World) -> bool {
-        let (now, observer) = (world.now().0, &player.observer);
+    /// Returns whether logs must be scanned again, and records the scan if so. A partition change always requires one,
+    /// since a new leader may lack acknowledged records. So does the deadline.
+    fn begin_scan_if_due(&mut self, runner: &ScenarioRunner, view: &dyn View) -> bool {
+        let (now, observer) = (view.now(), &runner.observer);
         let changes = (observer.cluster.partition_changes, observer.judge.findings.len());
-        let old = self.told.is_none_or(|(known, at, enough)| {
-            known != changes || now >= enough || now >= self.until && now > at
+        let is_due = self.last_scan.is_none_or(|scan| {
+            scan.changes != changes || now >= scan.expires_at || now >= self.deadline && now > scan.at
         });
-        if old {
-            let look = Look { player, world };
-            let ends =
-                observer.cluster.partitions.keys().filter_map(|(topic, at)| look.leader_log(topic, *at));
-            let records: i64 = ends.map(|(end, _)| end).sum();
-            let pause = READ_AGAIN * (1 + records.unsigned_abs() / MANY);
-            self.told = Some((changes, now, now + pause));
+        if is_due {
+            let logs = observer
+                .cluster
+                .partitions
+                .keys()
+                .filter_map(|(topic, index)| view.leader_log(topic, *index));
+            let records: i64 = logs.map(|(end, _)| end).sum();
+            let interval = LOG_SCAN_INTERVAL * (1 + records.unsigned_abs() / RECORDS_PER_INTERVAL);
+            self.last_scan = Some(LogScan { changes, at: now, expires_at: now + interval });
         }
-        old
+        is_due
     }
-}
-
-/// The next instant after `now` at which something may hold by itself.
-pub(super) fn next_look(clock: Clock, player: &Player, now: SimTime) -> Option<SimTime> {
-    let done = player.observer.clients.processing.due().filter(|due| *due > now.0);
-    match clock {
-        Clock::Events => None,
-        Clock::Processing => done.map(SimTime),
-        Clock::Windows => Some(SimTime((now.0 / super::play::GLANCE + 1) * super::play::GLANCE)),
-    }
-}
-
-/// An expectation in words.
-pub fn expectation_text(expect: &Expect) -> String {
-    format!("expect {expect}")
 }

@@ -1,28 +1,28 @@
-//! What somebody outside can see of a run under way, and ask of it. Neither changes what the run does.
+//! Progress and cancellation of a run, for use from another thread.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-/// Shared between a run and whoever waits for it.
+/// Shared between a run and the thread that waits for it. Reading it does not affect the run.
 #[derive(Debug, Default)]
 pub struct Handle {
     now: AtomicU64,
-    stop: AtomicBool,
+    stop_requested: AtomicBool,
 }
 
 impl Handle {
-    /// How far the run has come, in virtual seconds since its nodes were switched on.
+    /// Returns the run's current time, in seconds since its nodes were started.
     pub fn seconds(&self) -> f64 {
         self.now.load(Ordering::Relaxed) as f64 / 1e9
     }
 
-    /// Asks the run to end where it is, and to report what it has.
+    /// Requests that the run ends early, with a report of what has happened so far.
     pub fn stop(&self) {
-        self.stop.store(true, Ordering::Relaxed);
+        self.stop_requested.store(true, Ordering::Relaxed);
     }
 
-    /// The run has come to this virtual time. Whether it is to end here.
-    pub fn reached(&self, nanos: u64) -> bool {
+    /// Publishes the run's current time. Returns whether a stop was requested.
+    pub(super) fn update(&self, nanos: u64) -> bool {
         self.now.store(nanos, Ordering::Relaxed);
-        self.stop.load(Ordering::Relaxed)
+        self.stop_requested.load(Ordering::Relaxed)
     }
 }

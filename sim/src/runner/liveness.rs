@@ -5,7 +5,7 @@
 //! that ends as liveness ends with it.
 //!
 //! A node may end by itself, as one does that cannot register in time. Whoever looks after Kafka's nodes starts them again,
-//! and so does `Player::come_to_rest`.
+//! and so does `ScenarioRunner::come_to_rest`.
 
 use broker_core::coordinator::GROUP_TOPIC;
 use broker_core::event::PartitionState;
@@ -14,8 +14,8 @@ use wire::sorted::SortedSet;
 
 use super::damage::PartitionKey;
 use super::evaluate::View;
-use super::play::{Player, Stop};
 use super::view::Look;
+use super::{RunFailure, ScenarioRunner};
 use crate::scenario::{Client, ClientKind};
 use crate::world::{ProcId, ProcState, SimTime, Stage, World};
 
@@ -50,7 +50,7 @@ enum Awaited {
 }
 
 /// What the cluster waits for; empty if it is at rest.
-pub fn pending(player: &Player, world: &World) -> Vec<String> {
+pub fn pending(player: &ScenarioRunner, world: &World) -> Vec<String> {
     reasons(&Look { player, world }, usize::MAX).into_iter().map(|reason| reason.text).collect()
 }
 
@@ -64,11 +64,11 @@ pub fn because(why: &str, pending: &[String]) -> String {
     format!("{why}: {}{rest}", pending[..pending.len() - more].join("; "))
 }
 
-impl Player {
+impl ScenarioRunner {
     /// Lets time pass until the cluster is at rest. Kafka's coordinators go by the wall clock: a transaction that began under
     /// a clock that was ahead has its time-out only when the right clock gets there, and a group that was given partitions
     /// under such a clock gets no others before.
-    pub(super) async fn come_to_rest(&mut self, stage: &mut Stage) -> Result<(), Stop> {
+    pub(super) async fn come_to_rest(&mut self, stage: &mut Stage) -> Result<(), RunFailure> {
         let within = self.scenario.finally.within;
         if self.rests_within(stage, within.0).await? {
             return Ok(());
@@ -81,19 +81,17 @@ impl Player {
         if held > 0 && self.rests_within(stage, held.saturating_add(within.0)).await? {
             return Ok(());
         }
-        if self.leapt > 0
+        if self.max_clock_skew > 0
             && self.waits_for_clocks(stage.world())
-            && self.rests_within(stage, self.leapt).await?
+            && self.rests_within(stage, self.max_clock_skew).await?
         {
             return Ok(());
         }
-        Err(Stop::Liveness(format!(
-            "everything was healed, and within {within} the cluster did not come to rest"
-        )))
+        Err(RunFailure::not_recovered(within))
     }
 }
 
-impl Player {
+impl ScenarioRunner {
     /// A run that passes though the cluster has not come to rest says why.
     fn tell_damage(&mut self, world: &World) {
         for at in self.damaged(&Look { player: self, world }) {
@@ -115,12 +113,12 @@ impl Player {
         !found.is_empty()
     }
 
-    async fn rests_within(&mut self, stage: &mut Stage, span: u64) -> Result<bool, Stop> {
+    async fn rests_within(&mut self, stage: &mut Stage, span: u64) -> Result<bool, RunFailure> {
         let until = stage.world().now() + Nanos(span);
         let (mut next, mut pause) = (SimTime::ZERO, START_AGAIN);
         loop {
             let left = until.since(stage.world().now()).0;
-            let rests = self.until(stage, left, |player, world| {
+            let rests = self.run_until(stage, left, |player, world| {
                 if world.now() < next {
                     return false;
                 }
@@ -134,10 +132,10 @@ impl Player {
             if stage.world().now() >= until {
                 return Ok(false);
             }
-            self.pass(stage, pause.min(until.since(stage.world().now()).0))?;
+            self.run_for(stage, pause.min(until.since(stage.world().now()).0))?;
             pause = pause.saturating_mul(2);
             for proc in self.halted(stage.world()).collect::<Vec<_>>() {
-                stage.start(proc).await.map_err(|e| Stop::Liveness(e.to_string()))?;
+                stage.start(proc).await.map_err(|e| RunFailure::Liveness(e.to_string()))?;
             }
         }
     }
@@ -149,7 +147,7 @@ impl Player {
     }
 }
 
-impl Player {
+impl ScenarioRunner {
     /// For how long consumers will still try to commit before they give partitions up. Where such a partition's topic is
     /// gone and the metadata do not tell them, Kafka's try until `max.poll.interval.ms` is over, and the group waits.
     fn held_up(&self, world: &World) -> u64 {
@@ -161,7 +159,7 @@ impl Player {
         until.map(|until| until.0.saturating_sub(world.now().0)).max().unwrap_or(0)
     }
 
-    /// Returns whether [`Player::damage`] explains each thing that the cluster waits for.
+    /// Returns whether [`ScenarioRunner::damage`] explains each thing that the cluster waits for.
     pub(super) fn is_damaged_only(&self, world: &World) -> bool {
         let look = Look { player: self, world };
         let damage = self.damage(&look);
@@ -432,7 +430,7 @@ fn members(look: &Look<'_>, group: &str) -> Vec<String> {
 }
 
 /// Whether running consumers have read everything that their leaders have committed.
-pub(super) fn is_all_read(player: &Player, world: &World) -> bool {
+pub(super) fn is_all_read(player: &ScenarioRunner, world: &World) -> bool {
     let mut found = Vec::new();
     unread(&Look { player, world }, 1, &mut found);
     found.is_empty()

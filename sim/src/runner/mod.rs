@@ -1,487 +1,237 @@
-//! Runs a scenario: its steps, its expectations, its end.
+//! Runs a scenario: starts the cluster, executes the steps, checks the expectations and builds the report.
 //!
-//! [`run`] is a function of the scenario and the seed: it builds the world, lets the [`play::Player`] tell the story
-//! on its stage, and folds what was seen into a report.
+//! [`run`] does this in the simulator, where the result is a function of the scenario and the seed.
+//!
+//! [`ScenarioRunner`] defines what each step means, and is the same in every [`Environment`](environment::Environment).
+//! An environment only provides primitives. The simulated one is in `simulated.rs`; the crate `live` has real nodes.
 
-mod begin;
 pub mod build;
+pub mod capabilities;
 pub mod chaos;
 pub mod command;
 pub mod damage;
+pub mod environment;
 pub mod evaluate;
-pub mod expectation;
+mod expectation;
 mod export;
-mod faults;
+mod failure;
 mod finish;
 pub mod group_history;
 pub mod groups;
 pub mod handle;
+mod host_faults;
 pub mod hostile;
 pub mod liveness;
 pub mod logs;
 pub mod narrator;
+mod network_faults;
 pub mod observer;
-pub mod play;
+mod progress;
+mod report;
+mod scenario_runner;
 pub mod script;
-mod silent;
+pub mod session_log;
+mod simulated;
+mod startup;
 pub mod stats;
+mod steps;
+mod target;
 mod topic_maker;
-mod verbs;
 pub mod view;
-mod who;
-pub mod witness;
 
-use std::collections::BTreeMap;
-use std::path::PathBuf;
-use std::sync::Arc;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
 
-use reports::{ClientReport, GroupReport, PartitionReport, RunReport, StepReport, ViolationReport};
+use reports::RunReport;
 
 use crate::checkers::judge::Finding;
 use crate::film::Film;
+use crate::problem::Problem;
 use crate::runner::observer::recording::Recording;
-use crate::scenario::{ClientKind, Scenario};
+use crate::scenario::{Duration, Scenario};
 use crate::world::{self, DigestTrail, Runtime, SimTime, World};
-use evaluate::View;
+use build::BuildError;
+pub use failure::{RunFailure, StepFailure};
 use handle::Handle;
-use play::{Player, Stop};
-use script::{AsWritten, Script};
+pub use report::effective_options;
+pub use scenario_runner::ScenarioRunner;
+use script::{NoScript, Script};
+pub use target::TargetError;
 
-/// What a run is asked for besides its scenario.
+/// The options of a run. The default is seed 0 with all checkers and no optional output.
 #[derive(Clone, Debug, Default)]
 pub struct RunOptions {
-    /// The seed.
     pub seed: u64,
-    /// Where the nodes' disks are written at the end.
-    pub keep_disks: Option<PathBuf>,
-    /// Whether every item of the digest is kept.
-    pub trace: bool,
-    /// The line that reproduces the run.
+    /// The command line that repeats the run, for the report.
     pub reproduce: String,
-    /// Whether a film is made.
-    pub film: bool,
-    /// Whether that has the bytes of frames: for a capture.
-    pub frame_bytes: bool,
-    /// For whoever waits for the run.
+    /// Publishes the progress of the run, and lets another thread interrupt it.
     pub handle: Option<Arc<Handle>>,
+    /// The directory to which the nodes' disks are written at the end.
+    pub keep_disks: Option<PathBuf>,
+    /// Fills [`Outcome::trace`].
+    pub trace: bool,
+    /// Fills [`Outcome::film`].
+    pub film: bool,
+    /// Records a film that includes the bytes of all frames, for a packet capture.
+    pub frame_bytes: bool,
+    /// Fills [`Outcome::edn`].
+    pub history: bool,
+    /// Recorders for the events behind findings. They are returned in [`Outcome::recordings`].
+    pub recordings: Vec<Recording>,
+    /// Lowers the scenario's limit of virtual time.
+    pub time_limit: Option<Duration>,
+    /// Continues after steps and final expectations that do not hold.
+    pub ignore_failed_expectations: bool,
+    /// Turns all checkers off, so that a benchmark can measure their cost.
+    pub skip_checkers: bool,
+    /// The runtime that executes the processes. It does not affect the result.
+    pub runtime: Runtime,
+    /// Adds steps after the scenario's last one. It is locked for the whole run.
+    pub script: Option<Arc<Mutex<dyn Script>>>,
 }
 
 impl RunOptions {
-    /// A seed, and nothing else.
+    /// Returns the default options with this seed.
     pub fn of_seed(seed: u64) -> RunOptions {
         RunOptions { seed, ..RunOptions::default() }
     }
 }
 
-/// What a run gives.
+/// The result of a simulated run.
 #[derive(Clone, Debug)]
 pub struct Outcome {
-    /// What is told of it.
     pub report: RunReport,
-    /// Its digest on the way.
+    /// The final digest and its intermediate values.
     pub trail: DigestTrail,
-    /// A line for each item of the digest, if that was asked for.
+    /// One line for each item of the digest, if [`RunOptions::trace`] is set.
     pub trace: Vec<String>,
-    /// The clients' history as EDN, if that was asked for.
+    /// The clients' history as EDN, if [`RunOptions::history`] is set.
     pub edn: Option<String>,
-    /// When each send was acknowledged, in seconds. Empty unless the history was kept.
+    /// The time at which each send was acknowledged, in seconds, if [`RunOptions::history`] is set.
     pub ack_seconds: Vec<f64>,
-    /// The recording, if that was asked for.
+    /// The recording of the run, if [`RunOptions::film`] or [`RunOptions::frame_bytes`] is set.
     pub film: Option<Film>,
-    /// What the checkers found, as they told it.
-    pub findings: Vec<Finding>,
-    /// What the cluster waited for, if the run ended because something did not hold or did not come.
-    pub waits: Vec<String>,
-    /// Whether the run ended well, and only shows too little to pass: a client of which nothing got through.
-    pub is_silent: bool,
-}
-
-/// A run that was repeated with its recordings.
-#[derive(Clone, Debug)]
-pub struct Again {
-    /// They.
+    /// The recorders of [`RunOptions::recordings`], filled.
     pub recordings: Vec<Recording>,
-    /// Where 0.0 s is.
+    /// The instant that the report calls 0.0 s: the cluster is ready and the clients start.
     pub origin: SimTime,
+    /// The findings of the checkers, in the order of the report's violations.
+    pub findings: Vec<Finding>,
+    /// The reason why the run ended early, or a final expectation that did not hold.
+    pub failure: Option<RunFailure>,
+    /// The conditions that the cluster was still waiting for, if an expectation or a liveness check failed.
+    pub waits: Vec<String>,
+    /// Whether the only reason for a failed verdict is a client that made no progress.
+    pub only_lacks_progress: bool,
 }
 
-/// Why a run has no report.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+/// The reason why a run has no report.
+#[derive(Debug, thiserror::Error)]
 pub enum RunError {
-    /// The world cannot be built, or files cannot be written.
-    #[error("{0}")]
-    Refused(String),
-    /// The harness itself stopped on an assertion.
+    /// The values that the seed drew for the scenario's `swarm` are invalid.
+    #[error("with seed {seed}: {problem}")]
+    InvalidDraw { seed: u64, problem: Problem },
     #[error(transparent)]
-    Crash(world::Crash),
+    Build(#[from] BuildError),
+    /// The disks could not be written to [`RunOptions::keep_disks`].
+    #[error("{}: {error}", dir.display())]
+    KeepDisks { dir: PathBuf, error: std::io::Error },
+    /// An assertion failed in the simulator itself. One that fails in a node is a verdict.
+    #[error(transparent)]
+    Crash(#[from] world::Crash),
 }
 
-/// Runs a scenario once.
+/// Runs a scenario in the simulator.
+///
+/// Runs share no state, so several threads may call this at once.
 pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunError> {
-    run_in(Runtime::default(), scenario, options)
-}
-
-/// The same in a runtime of one's choice, which changes nothing.
-pub fn run_in(runtime: Runtime, scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunError> {
-    let scenario = &drawn(scenario, options)?;
-    let player = Player::new(Arc::new(scenario.clone()), options.seed);
-    run_player(runtime, scenario, options, player, AsWritten).map(|(outcome, _)| outcome)
-}
-
-/// The same, and a script goes on behind the last step.
-pub fn run_on<S: Script>(
-    scenario: &Scenario,
-    options: &RunOptions,
-    script: S,
-) -> Result<(Outcome, S), RunError> {
-    let scenario = &drawn(scenario, options)?;
-    let player = Player::new(Arc::new(scenario.clone()), options.seed);
-    run_player(Runtime::default(), scenario, options, player, script)
-}
-
-/// The same, and keeps the clients' history.
-pub fn run_with_history(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunError> {
-    let scenario = &drawn(scenario, options)?;
-    let mut player = Player::new(Arc::new(scenario.clone()), options.seed);
-    player.keep_history();
-    run_player(Runtime::default(), scenario, options, player, AsWritten).map(|(outcome, _)| outcome)
-}
-
-fn run_player<S: Script>(
-    runtime: Runtime,
-    scenario: &Scenario,
-    options: &RunOptions,
-    mut player: Player,
-    script: S,
-) -> Result<(Outcome, S), RunError> {
-    player.handle.clone_from(&options.handle);
-    if options.film || options.frame_bytes {
-        player.observer.camera.start(options.frame_bytes);
-    }
-    let taken = stopwatch();
-    let mut world = build::world(scenario, options.seed).map_err(RunError::Refused)?;
+    let mut scenario = drawn(scenario, options)?;
+    scenario.limit = options.time_limit.map_or(scenario.limit, |limit| limit.min(scenario.limit));
+    let scenario = Arc::new(scenario);
+    let mut runner = ScenarioRunner::with_options(scenario.clone(), options);
+    let elapsed = stopwatch();
+    let mut world = build::world(&scenario, options.seed)?;
     if options.trace {
         world.start_trace();
     }
-    let told = world::run_in(runtime, world, async move |stage| {
-        let (mut player, mut script) = (player, script);
-        let ended = script::tell(&mut player, stage, &mut script).await;
-        (player, script, ended)
-    });
-    let (mut world, (mut player, script, ended)) = told.map_err(RunError::Crash)?;
+    let script = options.script.clone();
+    let (mut world, (mut runner, result)) = world::run_in(options.runtime, world, async move |stage| {
+        let mut guard =
+            script.as_ref().map(|script| script.lock().expect("no earlier run of the script panicked"));
+        let script = match &mut guard {
+            Some(script) => &mut **script,
+            None => &mut NoScript as &mut dyn Script,
+        };
+        let result = runner.run_to_end(stage, script).await;
+        (runner, result)
+    })?;
     if let Some(dir) = &options.keep_disks {
-        keep_disks(&world, scenario, dir).map_err(RunError::Refused)?;
+        keep_disks(&world, &scenario, dir)
+            .map_err(|error| RunError::KeepDisks { dir: dir.clone(), error })?;
     }
-    let trail = world.digest();
-    let trace = if options.trace { world.take_trace() } else { Vec::new() };
-    let name = |proc: u32| {
-        world.procs().nth(proc as usize).map_or_else(|| "world".to_owned(), |p| world.name(p).to_string())
+
+    let (trail, counts) = (world.digest(), world.counts());
+    let is_stuck = matches!(result, Err(RunFailure::Expectation(_) | RunFailure::Liveness(_)));
+    let report = RunReport {
+        digest: trail.end.clone(),
+        events: counts.events,
+        frames: counts.frames,
+        frame_bytes: counts.frame_bytes,
+        wall_seconds: elapsed(),
+        ..runner.report(&world, &result, &options.reproduce)
     };
-    let trace = trace.iter().map(|item| item.line(&name(item.proc))).collect();
-    let is_silent = ended.is_ok() && !player.silent.is_empty() && player.not_allowed().is_none();
-    let early = matches!(ended, Err(Stop::Expectation(_) | Stop::Liveness(_)));
-    let waits = if early { liveness::pending(&player, &world) } else { Vec::new() };
-    let report = report(scenario, options, &world, &player, ended, &trail, taken());
-    let findings = player.observer.judge.findings.clone();
-    let film = player.observer.develop(&mut world);
-    let ack_seconds = player.observer.ack_seconds();
-    let edn = player.observer.take_history();
-    Ok((Outcome { report, trail, trace, edn, ack_seconds, film, findings, waits, is_silent }, script))
-}
-
-/// A run without any checker: what a benchmark compares with.
-pub fn run_unchecked(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunError> {
-    let scenario = &drawn(scenario, options)?;
-    let mut player = Player::new(Arc::new(scenario.clone()), options.seed);
-    player.observer.judge.check_nothing();
-    run_player(Runtime::default(), scenario, options, player, AsWritten).map(|(outcome, _)| outcome)
-}
-
-/// The same run, event by event, with recordings of what concerns findings.
-pub fn again(
-    scenario: &Scenario,
-    options: &RunOptions,
-    recordings: Vec<Recording>,
-) -> Result<Again, RunError> {
-    let scenario = &drawn(scenario, options)?;
-    let world = build::world(scenario, options.seed).map_err(RunError::Refused)?;
-    let mut player = Player::new(Arc::new(scenario.clone()), options.seed);
-    player.observer.keep_recordings(recordings);
-    let told = world::run(world, async move |stage| {
-        let mut player = player;
-        // How it ends is known: as it did before.
-        let _ = tell(&mut player, stage).await;
-        player
-    });
-    let (_, mut player) = told.map_err(RunError::Crash)?;
-    Ok(Again { recordings: player.observer.take_recordings(), origin: player.observer.origin })
-}
-
-/// What became of another scenario with the same seed.
-#[derive(Clone, Debug)]
-pub struct Attempt {
-    /// Whether it came to its end.
-    pub ended: bool,
-    /// What was found.
-    pub findings: Vec<Finding>,
-    /// The steps, as they went.
-    pub steps: Vec<StepReport>,
-    /// What clients did.
-    pub clients: BTreeMap<String, ClientReport>,
-    /// How long it took.
-    pub virtual_seconds: f64,
-}
-
-/// Runs another scenario with the same seed, for so long at most. Steps that do not hold there are passed over.
-pub fn attempt(
-    scenario: &Scenario,
-    options: &RunOptions,
-    longest: crate::scenario::Duration,
-) -> Result<Attempt, RunError> {
-    let mut scenario = drawn(scenario, options)?;
-    scenario.limit = scenario.limit.min(longest);
-    let world = build::world(&scenario, options.seed).map_err(RunError::Refused)?;
-    let player = Player::new(Arc::new(scenario.clone()), options.seed);
-    let told = world::run(world, async move |stage| {
-        let mut player = player;
-        let ended = tell_on(&mut player, stage).await;
-        (player, ended)
-    });
-    let (world, (player, ended)) = told.map_err(RunError::Crash)?;
-    Ok(Attempt {
-        ended: ended.is_ok(),
-        clients: clients(&scenario, &player),
-        virtual_seconds: player.observer.seconds(world.now()).max(0.0),
-        findings: player.observer.judge.findings,
-        steps: player.reports,
+    Ok(Outcome {
+        report,
+        trail,
+        trace: if options.trace { trace_lines(&mut world) } else { Vec::new() },
+        origin: runner.observer.origin,
+        findings: runner.observer.judge.findings.clone(),
+        waits: if is_stuck { liveness::pending(&runner, &world) } else { Vec::new() },
+        only_lacks_progress: result.is_ok()
+            && !runner.stalled_clients.is_empty()
+            && runner.violation_mismatch().is_none(),
+        failure: result.err(),
+        film: runner.observer.develop(&mut world),
+        ack_seconds: runner.observer.ack_seconds(),
+        edn: runner.observer.take_history(),
+        recordings: runner.observer.take_recordings(),
     })
 }
 
-/// The whole story, whatever its steps expect.
-async fn tell_on(player: &mut Player, stage: &mut world::Stage) -> Result<(), Stop> {
-    player.begin(stage).await?;
-    loop {
-        match player.step(stage).await {
-            Ok(true) | Err(Stop::Expectation(_)) => {}
-            Ok(false) => break,
-            Err(other) => return Err(other),
-        }
-    }
-    match player.finish(stage).await {
-        Err(Stop::Expectation(_)) => Ok(()),
-        ended => ended,
-    }
-}
-
-/// The scenario that the seed of a run draws: itself, if it has nothing to draw or was drawn before.
+/// Returns the scenario with the values that the seed draws for its `swarm`. Without one, it is returned unchanged.
 pub fn drawn(scenario: &Scenario, options: &RunOptions) -> Result<Scenario, RunError> {
-    let drawn = scenario.drawn(options.seed);
-    drawn.map_err(|problem| RunError::Refused(format!("with seed {}: {problem}", options.seed)))
+    scenario.drawn(options.seed).map_err(|problem| RunError::InvalidDraw { seed: options.seed, problem })
 }
 
-/// A page has no clock that Rust knows.
+/// Returns a stopwatch that always reads 0, since `std` has no clock in a browser.
 #[cfg(target_family = "wasm")]
 pub fn stopwatch() -> impl Fn() -> f64 {
     || 0.0
 }
 
-/// Says how many seconds of real time have passed since it was made.
+/// Returns a function that gives the seconds of real time since this call.
 #[cfg(not(target_family = "wasm"))]
 #[expect(
     clippy::disallowed_methods,
     clippy::disallowed_types,
-    reason = "how long something took in real time is told, and decides nothing"
+    reason = "the elapsed real time is only reported, and does not affect a run"
 )]
 pub fn stopwatch() -> impl Fn() -> f64 {
     let started = std::time::Instant::now();
     move || started.elapsed().as_secs_f64()
 }
 
-/// The whole story: start-up, steps, end.
-pub async fn tell(player: &mut Player, stage: &mut world::Stage) -> Result<(), Stop> {
-    script::tell(player, stage, &mut AsWritten).await
-}
-
-fn keep_disks(world: &World, scenario: &Scenario, dir: &std::path::Path) -> Result<(), String> {
+fn keep_disks(world: &World, scenario: &Scenario, dir: &Path) -> std::io::Result<()> {
     for node in &scenario.cluster.nodes {
         if let Some(host) = world.host(&node.name) {
-            world.keep_disk(host, &dir.join(&node.name)).map_err(|e| format!("{}: {e}", dir.display()))?;
+            world.keep_disk(host, &dir.join(&node.name))?;
         }
     }
     Ok(())
 }
 
-/// Every option that is not at its default: what is printed before a run.
-pub fn effective_options(scenario: &Scenario) -> BTreeMap<String, String> {
-    let mut options = BTreeMap::new();
-    let ids = |ids: Vec<i32>| ids.iter().map(i32::to_string).collect::<Vec<_>>().join(",");
-    options.insert("brokers".to_owned(), ids(scenario.cluster.brokers()));
-    options.insert("controllers".to_owned(), ids(scenario.cluster.controllers()));
-    for (place, value) in &scenario.drawn {
-        options.insert(format!("drawn {place}"), value.clone());
-    }
-    for (key, value) in &scenario.cluster.config {
-        options.insert(format!("cluster.{key}"), value.clone());
-    }
-    for mutant in &scenario.cluster.mutants {
-        options.insert(format!("mutant {mutant}"), "on".to_owned());
-    }
-    for node in &scenario.cluster.nodes {
-        for (key, value) in &node.config {
-            options.insert(format!("{}.{key}", node.name), value.clone());
-        }
-    }
-    for topic in &scenario.topics {
-        for (key, value) in &topic.config {
-            options.insert(format!("topic {}.{key}", topic.name), value.clone());
-        }
-    }
-    for client in &scenario.clients {
-        for (key, value) in &client.config {
-            options.insert(format!("{}.{key}", client.name), value.clone());
-        }
-    }
-    options
-}
-
-fn report(
-    scenario: &Scenario,
-    options: &RunOptions,
-    world: &World,
-    player: &Player,
-    ended: Result<(), Stop>,
-    trail: &DigestTrail,
-    wall_seconds: f64,
-) -> RunReport {
-    let ended = ended.map_err(|stop| match stop {
-        Stop::Liveness(why) => Stop::Liveness(liveness::because(&why, &liveness::pending(player, world))),
-        other => other,
-    });
-    let (verdict, why) = player.verdict(ended);
-    let counts = world.counts();
-    let mut steps = player.reports.clone();
-    steps.extend(player.not_run());
-    RunReport {
-        scenario: scenario.name.clone(),
-        variant: scenario.variant.clone(),
-        title: scenario.title.clone(),
-        about: scenario.about.clone(),
-        seed: options.seed,
-        digest: trail.end.clone(),
-        verdict,
-        why,
-        virtual_seconds: player.observer.seconds(world.now()).max(0.0),
-        wall_seconds,
-        events: counts.events,
-        frames: counts.frames,
-        frame_bytes: counts.frame_bytes,
-        steps,
-        violations: violations(player),
-        clients: clients(scenario, player),
-        groups: groups(scenario, &view::Look { player, world }),
-        options: effective_options(scenario),
-        timeline: player.observer.timeline.entries.clone(),
-        partitions: partitions(world, player),
-        coverage: player.observer.coverage.report(&scenario.sometimes),
-        warnings: scenario.warnings.iter().chain(&player.not_kept).cloned().collect(),
-        reproduce: options.reproduce.clone(),
-        schedule: player.schedule.iter().map(chaos::Scheduled::report).collect(),
-    }
-}
-
-/// What the checkers found.
-pub fn violations(player: &Player) -> Vec<ViolationReport> {
-    let findings = player.observer.judge.findings.iter();
-    findings
-        .map(|f| ViolationReport {
-            name: f.breach.checker.name().to_owned(),
-            promised: f.excuse.is_none(),
-            reason: f.excuse.map(|excuse| excuse.words().to_owned()),
-            evidence: f.evidence.clone(),
-            at_seconds: player.observer.seconds(f.at),
-            subject: f.breach.subject.to_string(),
-            explanation: f.breach.text.clone(),
-            count: f.count,
-            story: None,
-        })
-        .collect()
-}
-
-/// What clients did.
-pub fn clients(scenario: &Scenario, player: &Player) -> BTreeMap<String, ClientReport> {
-    let mut clients = BTreeMap::new();
-    let origin = player.observer.origin.0;
-    let steps = player.reports.last().map_or(0.0, |step| step.at_seconds);
-    for client in &scenario.clients {
-        if matches!(client.kind, ClientKind::Admin { .. } | ClientKind::Hostile { .. }) {
-            continue;
-        }
-        let Some(stats) = player.observer.stats(&client.name) else { continue };
-        let quantile = |q| stats.quantile_ms(q, None);
-        let report = ClientReport {
-            sent: stats.sent,
-            acked: stats.acked,
-            failed: stats.failed,
-            indefinite: stats.indefinite,
-            lost: stats.lost,
-            duplicated: stats.duplicated,
-            received: stats.received,
-            processed: stats.processed,
-            committed: stats.committed,
-            aborted: stats.aborted,
-            last_error: stats.last_error.map(str::to_owned),
-            latency_ms: quantile(0.5)
-                .zip(quantile(0.99))
-                .zip(quantile(1.0))
-                .map(|((p50, p99), max)| [p50, p99, max]),
-            acked_each_second: stats.acked_each_second(origin, origin + (steps * 1e9) as u64),
-        };
-        clients.insert(client.name.clone(), report);
-    }
-    clients
-}
-
-/// The groups of the scenario's clients, as their coordinators know them at the end.
-pub fn groups(scenario: &Scenario, look: &dyn View) -> BTreeMap<String, GroupReport> {
-    let mut groups = BTreeMap::new();
-    for client in &scenario.clients {
-        let group = match &client.kind {
-            ClientKind::Consumer { group: Some(group), .. } | ClientKind::Transactional { group, .. } => {
-                group
-            }
-            _ => continue,
-        };
-        let Ok(found) = look.group(group) else { continue };
-        let report = GroupReport {
-            state: found.state,
-            members: found.members as u64,
-            rebalances: u64::try_from(found.rebalances).unwrap_or(0),
-            committed: found.committed.into_iter().collect(),
-            lag: found.lag,
-            processed: found.processed,
-            reprocessed: found.reprocessed,
-            missed: look.missed(group),
-        };
-        groups.insert(group.clone(), report);
-    }
-    groups
-}
-
-fn partitions(world: &World, player: &Player) -> Vec<PartitionReport> {
-    let look = view::Look { player, world };
-    let all = player.observer.cluster.partitions.iter().filter(|((topic, _), _)| !topic.starts_with("__"));
-    all.map(|((topic, partition), state)| {
-        let log = look.leader_log(topic, *partition);
-        PartitionReport {
-            partition: format!("{topic}-{partition}"),
-            leader: (state.leader >= 0).then_some(state.leader),
-            leader_epoch: state.leader_epoch,
-            replicas: state.replicas.clone(),
-            isr: state.isr.clone(),
-            elr: state.elr.clone(),
-            log_end: log.map(|(end, _)| end),
-            high_watermark: log.map(|(_, high)| high),
-        }
-    })
-    .collect()
+fn trace_lines(world: &mut World) -> Vec<String> {
+    let items = world.take_trace();
+    let name = |proc: u32| world.procs().nth(proc as usize).map_or("world", |proc| world.name(proc));
+    items.iter().map(|item| item.line(name(item.proc))).collect()
 }

@@ -5,14 +5,14 @@ use std::any::Any;
 use broker_core::disk::Disk;
 use broker_core::io::{Input, Listener, Output, Outputs};
 use wire::Rope;
-use wire::drive::{Endpoint, Instant, Now};
+use wire::drive::{ConnError, Endpoint, Instant, Now};
 use wire::messages::create_partitions_request::{
     CreatePartitionsAssignment, CreatePartitionsRequest, CreatePartitionsTopic,
 };
 use wire::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
 };
-use wire::{ErrorCode, frame};
+use wire::{DecodeError, ErrorCode, frame};
 
 use crate::scenario::{Topic, TopicRequest, topic_requests};
 use crate::world::Machine;
@@ -20,6 +20,17 @@ use crate::world::Machine;
 const CREATE_TOPICS_VERSION: i16 = 7;
 const CREATE_PARTITIONS_VERSION: i16 = 3;
 const TIMEOUT_MS: i32 = 30_000;
+
+/// The reason why the declared topics were not created.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum TopicError {
+    #[error("topic {topic}: {}: {message}", code.name())]
+    Refused { topic: String, code: ErrorCode, message: String },
+    #[error("the response to {api} cannot be decoded: {error}")]
+    Decode { api: &'static str, error: DecodeError },
+    #[error("no response to {api} from {broker}: {error}")]
+    Connection { api: &'static str, broker: Endpoint, error: ConnError },
+}
 
 /// Connects to a broker and sends each request after the response to the previous one.
 #[derive(Clone)]
@@ -30,7 +41,7 @@ pub struct TopicMaker {
     to: Endpoint,
     started: bool,
     /// The result; an error names the topic.
-    pub done: Option<Result<(), String>>,
+    pub done: Option<Result<(), TopicError>>,
 }
 
 impl TopicMaker {
@@ -64,12 +75,15 @@ impl TopicMaker {
     ///
     /// After a change of the active controller, the broker forwards a request again, and the controller reports that
     /// its result exists already. That counts as success, since no other client creates topics yet.
-    fn check_response(&self, frame: &Rope) -> Result<(), String> {
+    fn check_response(&self, frame: &Rope) -> Result<(), TopicError> {
         let check = |topic: &str, code: i16, message: Option<&str>, exists: ErrorCode| match ErrorCode(code) {
             code if code == ErrorCode::NONE || code == exists => Ok(()),
-            code => Err(format!("topic {topic}: {}: {}", code.name(), message.unwrap_or(code.message()))),
+            code => {
+                let message = message.unwrap_or(code.message()).to_owned();
+                Err(TopicError::Refused { topic: topic.to_owned(), code, message })
+            }
         };
-        let unreadable = |e| format!("the answer to {} cannot be read: {e}", self.api());
+        let unreadable = |error| TopicError::Decode { api: self.api(), error };
         match self.requests[self.completed] {
             TopicRequest::CreateTopics(_) => {
                 let (_, response) =
@@ -132,7 +146,11 @@ impl Machine for TopicMaker {
                 result => self.done = Some(result),
             },
             Input::ConnectFailed { why, .. } | Input::Closed { why, .. } if self.done.is_none() => {
-                self.done = Some(Err(format!("no answer to {} from {}: {why}", self.api(), self.to)));
+                self.done = Some(Err(TopicError::Connection {
+                    api: self.api(),
+                    broker: self.to.clone(),
+                    error: why,
+                }));
             }
             _ => {}
         }

@@ -6,17 +6,17 @@ use broker_core::raft::ReplicaKey;
 use broker_core::replica::ReplicaView;
 use wire::sorted::{SortedMap, SortedSet};
 
+use super::ScenarioRunner;
 use super::evaluate::{GroupState, QuorumView, View};
 use super::logs::Content;
-use super::play::Player;
 use super::stats::ClientStats;
-use crate::scenario::{Client, ClientKind, Expect, ExpectField, Scenario, Who};
+use crate::scenario::{Expect, ExpectField, Who};
 use crate::world::{ProcState, World};
 
 /// A look at a run between two steps of the world.
 pub struct Look<'a> {
     /// What is known.
-    pub player: &'a Player,
+    pub player: &'a ScenarioRunner,
     /// The world as it is.
     pub world: &'a World,
 }
@@ -127,7 +127,7 @@ impl View for Look<'_> {
     }
 
     fn printed(&self, name: &str) -> Option<String> {
-        let names = self.player.names_of(self.world, &Who::Name(name.to_owned())).ok()?;
+        let names = self.player.resolve(self.world, &Who::Name(name.to_owned())).ok()?;
         let proc = self.world.proc(names.last()?)?;
         let console = self.player.observer.consoles.get(&proc);
         Some(console.map_or_else(String::new, |console| console.stdout.clone() + &console.stderr))
@@ -166,7 +166,8 @@ impl View for Look<'_> {
 
     fn missed(&self, group: &str) -> Option<u64> {
         let committed = self.coordinated(group)?.committed;
-        let missed = |(at, end): (&TopicPartition, &i64)| self.missed_of(group, at, *end);
+        let missed =
+            |(at, end): (&TopicPartition, &i64)| self.player.missed_records(self.world, group, at, *end);
         committed.iter().map(missed).sum()
     }
 
@@ -213,30 +214,11 @@ impl View for Look<'_> {
     }
 
     fn resolve(&self, who: &Who) -> Result<Vec<i32>, String> {
-        if let Who::Name(n) = who {
-            if n == "none" {
-                return Ok(vec![-1]);
-            }
-            if let Ok(id) = n.parse() {
-                return Ok(vec![id]);
-            }
-        }
-        let names = self.player.names_of(self.world, who)?;
-        let nodes = &self.player.scenario.cluster.nodes;
-        names
-            .iter()
-            .map(|name| {
-                nodes
-                    .iter()
-                    .find(|n| n.name == *name)
-                    .map(|n| n.id)
-                    .ok_or_else(|| format!("{name} is not a node"))
-            })
-            .collect()
+        self.player.resolve_node_ids(self.world, who).map_err(|error| error.to_string())
     }
 
     fn resolve_names(&self, who: &Who) -> Result<Vec<String>, String> {
-        self.player.names_of(self.world, who)
+        self.player.resolve(self.world, who).map_err(|error| error.to_string())
     }
 }
 
@@ -271,22 +253,6 @@ impl Look<'_> {
             (group.processed, group.reprocessed) = (done.records, done.again);
         }
         Ok(group)
-    }
-
-    /// How many records below `end` a group should have processed and did not, those among them that retention has
-    /// deleted. What somebody deleted, and what was compacted or aborted, nobody should have.
-    fn missed_of(&self, group: &str, at: &TopicPartition, end: i64) -> Option<u64> {
-        let observer = &self.player.observer;
-        let done = observer.clients.processing.of_group(group).zip(observer.place(&at.topic, at.partition));
-        let processed = |offset: i64| done.is_some_and(|(done, place)| done.has(place, offset));
-        if done.is_some_and(|(done, place)| done.has_all(place, end)) {
-            return Some(0);
-        }
-        let content = self.content(&at.topic, at.partition)?;
-        let committed_only = reads_committed(&self.player.scenario, group);
-        let offsets = content.offsets(committed_only).into_iter();
-        let expired = done.map_or(0, |(done, place)| done.expired(place, end));
-        Some(expired + offsets.filter(|offset| *offset < end && !processed(*offset)).count() as u64)
     }
 
     /// What a group has not read of its clients' topics and of those that it has offsets of.
@@ -326,13 +292,4 @@ impl Look<'_> {
         let newest = images.max_by_key(|i| i.offset);
         newest.and_then(|i| i.broker(def.id)).is_some_and(|b| b.fenced)
     }
-}
-
-/// Whether no client of a group reads what was not committed.
-fn reads_committed(scenario: &Scenario, group: &str) -> bool {
-    let level = |client: &Client| client.config.get("isolation.level").is_some_and(|l| l == "read_committed");
-    scenario.clients.iter().all(|client| match &client.kind {
-        ClientKind::Consumer { group: Some(of), .. } if of == group => level(client),
-        _ => true,
-    })
 }

@@ -3,13 +3,14 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::{Arc, Mutex};
 
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
 use serde_json::{Value, json};
 use sim::hunt;
 use sim::mutants::catalogue::Entry;
-use sim::runner::play::Player;
+use sim::runner::ScenarioRunner;
 use sim::runner::script::Script;
 use sim::runner::{self, RunOptions, chaos};
 use sim::scenario::{self, Scenario};
@@ -31,18 +32,10 @@ pub struct ProvingRun {
 struct Assignment(BTreeMap<String, Vec<Vec<i32>>>);
 
 impl Script for Assignment {
-    fn after_run(&mut self, player: &Player, _: &World) {
+    fn after_run(&mut self, player: &ScenarioRunner, _: &World) {
         for ((topic, _), state) in player.observer.cluster.partitions.iter() {
             self.0.entry(topic.clone()).or_default().push(state.replicas.clone());
         }
-    }
-
-    fn goes_on(&mut self, _: &mut Player, _: &World) -> bool {
-        false
-    }
-
-    fn excuses(&mut self, _: &Player, _: &World) -> bool {
-        false
     }
 }
 
@@ -59,7 +52,9 @@ impl ProvingRun {
 
         let mut start = run.document.clone();
         start["steps"] = json!([{ "wait": "1s" }]);
-        let (_, assignment) = runner::run_on(&run.scenario(&start), &options, Assignment::default()).unwrap();
+        let script = Arc::new(Mutex::new(Assignment::default()));
+        runner::run(&run.scenario(&start), &RunOptions { script: Some(script.clone()), ..options }).unwrap();
+        let assignment = std::mem::take(&mut *script.lock().unwrap());
         let declared = run.document["topics"].as_array().cloned().unwrap_or_default();
         let topic = |(name, replicas): (String, Vec<Vec<i32>>)| {
             let internal = json!({ "config": { "cleanup.policy": "compact", "min.insync.replicas": 2 } });

@@ -1,6 +1,6 @@
 //! What the clients in Kafka's tools log: warnings on standard error, in the form of Kafka's own log4j file.
 
-use sim::runner::witness::{Logged, Witness};
+use sim::runner::session_log::{LoggedWarning, SessionLog};
 use sim::world::{ProcId, World};
 use wire::sorted::SortedMap;
 
@@ -12,7 +12,7 @@ const SHOWN: u32 = 3;
 /// Warnings that nobody has seen yet, and how often each was seen.
 #[derive(Clone, Debug, Default)]
 pub struct Log {
-    waiting: SortedMap<ProcId, Vec<Logged>>,
+    waiting: SortedMap<ProcId, Vec<LoggedWarning>>,
     seen: SortedMap<(ProcId, String), u32>,
 }
 
@@ -23,7 +23,7 @@ impl Log {
     }
 
     /// More warnings.
-    pub fn add(&mut self, logged: Vec<Logged>) {
+    pub fn add(&mut self, logged: Vec<LoggedWarning>) {
         for one in logged {
             self.waiting.entry(one.proc).or_default().push(one);
         }
@@ -33,12 +33,12 @@ impl Log {
     pub fn lines(
         &mut self,
         world: &World,
-        witness: &mut Witness,
+        witness: &mut SessionLog,
         tools: &SortedMap<ProcId, Vec<String>>,
         proc: Option<ProcId>,
         words: &[String],
     ) -> String {
-        self.add(witness.take_logged());
+        self.add(witness.take_warnings());
         let logged = match proc {
             Some(proc) => self.take(proc),
             None => self.take_others(tools),
@@ -55,7 +55,7 @@ impl Log {
         let lines = logged
             .iter()
             .flat_map(|one| worded(&one.text, admin, address).into_iter().map(move |line| (one, line)));
-        for (Logged { at, proc, .. }, line) in lines {
+        for (LoggedWarning { at, proc, .. }, line) in lines {
             let times = self.seen.entry((*proc, line.clone())).or_default();
             *times += 1;
             if *times > SHOWN {
@@ -77,12 +77,12 @@ impl Log {
     }
 
     /// Those of a process.
-    fn take(&mut self, proc: ProcId) -> Vec<Logged> {
+    fn take(&mut self, proc: ProcId) -> Vec<LoggedWarning> {
         self.waiting.remove(&proc).unwrap_or_default()
     }
 
     /// Those of processes that nobody knows: of a command that has ended.
-    fn take_others(&mut self, known: &SortedMap<ProcId, Vec<String>>) -> Vec<Logged> {
+    fn take_others(&mut self, known: &SortedMap<ProcId, Vec<String>>) -> Vec<LoggedWarning> {
         let others: Vec<ProcId> =
             self.waiting.keys().filter(|proc| !known.contains_key(proc)).copied().collect();
         others.into_iter().flat_map(|proc| self.take(proc)).collect()

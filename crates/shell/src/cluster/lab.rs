@@ -9,8 +9,8 @@ use std::sync::Arc;
 use reports::{CommandOutput, TimelineEntry};
 use serde_json::{Value, json};
 use sim::runner::build;
-use sim::runner::play::{Player, Stop};
 use sim::runner::view::Look;
+use sim::runner::{RunFailure, ScenarioRunner};
 use sim::scenario::{self, NodeDef};
 use sim::world::{self, ProcId, ProcState, Runtime, Stage, World};
 use wire::sorted::{SortedMap, SortedSet};
@@ -46,7 +46,7 @@ pub struct Watch {
 #[derive(Clone)]
 pub struct Lab {
     /// Absent only while something happens in it.
-    pub(crate) place: Option<Box<(World, Player)>>,
+    pub(crate) place: Option<Box<(World, ScenarioRunner)>>,
     pub(super) setup: Setup,
     pub(super) deeds: Vec<Deed>,
     /// What somebody has seen, after so many steps.
@@ -73,9 +73,9 @@ impl Lab {
             scenario::parse(Path::new("session.json"), document.to_string()).map_err(|e| e.to_string())?;
         let scenario = sheet.variant(None).map_err(|e| e.to_string())?;
         let scenario = scenario.drawn(setup.seed).map_err(|problem| problem.to_string())?;
-        let world = build::world(&scenario, setup.seed)?;
-        let mut player = Player::new(Arc::new(scenario), setup.seed);
-        player.observer.witness = Some(Box::default());
+        let world = build::world(&scenario, setup.seed).map_err(|e| e.to_string())?;
+        let mut player = ScenarioRunner::new(Arc::new(scenario), setup.seed);
+        player.observer.session_log = Some(Box::default());
         let mut lab = Lab {
             place: Some(Box::new((world, player))),
             setup: Setup { document, ..setup.clone() },
@@ -88,7 +88,8 @@ impl Lab {
             files: SortedMap::new(),
             given: SortedMap::new(),
         };
-        let begun = lab.tell(async |player: &mut Player, stage: &mut Stage| player.begin(stage).await)?;
+        let begun =
+            lab.tell(async |player: &mut ScenarioRunner, stage: &mut Stage| player.begin(stage).await)?;
         begun.map_err(because)?;
         Ok(lab)
     }
@@ -97,7 +98,7 @@ impl Lab {
     pub(super) fn tell<T, F>(&mut self, story: F) -> Result<T, String>
     where
         T: Send + 'static,
-        F: AsyncFnOnce(&mut Player, &mut Stage) -> T + Send + 'static,
+        F: AsyncFnOnce(&mut ScenarioRunner, &mut Stage) -> T + Send + 'static,
     {
         let Some(place) = self.place.take() else {
             return Err("this cluster is gone: `back` brings it back".to_owned());
@@ -113,7 +114,7 @@ impl Lab {
         Ok(told)
     }
 
-    fn place(&self) -> Option<(&World, &Player)> {
+    fn place(&self) -> Option<(&World, &ScenarioRunner)> {
         self.place.as_deref().map(|(world, player)| (world, player))
     }
 
@@ -127,11 +128,12 @@ impl Lab {
     /// Plays a step. What a command printed comes back if its end was waited for.
     pub fn play(&mut self, mut deed: Deed) -> Result<Option<CommandOutput>, String> {
         let step = deed.step(self.deeds.len());
-        let (played, mut output) = self.tell(async move |player: &mut Player, stage: &mut Stage| {
-            player.add(step);
-            let played = player.step(stage).await;
-            (played, player.reports.last().and_then(|report| report.output.clone()))
-        })?;
+        let (played, mut output) =
+            self.tell(async move |player: &mut ScenarioRunner, stage: &mut Stage| {
+                player.add_step(step);
+                let played = player.step(stage).await;
+                (played, player.reports.last().and_then(|report| report.output.clone()))
+            })?;
         if let (Deed::Run(run), Some(output)) = (&mut deed, &mut output) {
             // A session does not expect anything: what came is what the file will expect.
             run.exit = output.exit.unwrap_or(0);
@@ -161,18 +163,19 @@ impl Lab {
 
     /// Lets everything happen that is due at this instant.
     pub(crate) fn settle(&mut self) -> Result<(), String> {
-        self.tell(async move |player: &mut Player, stage: &mut Stage| player.pass(stage, 0))?.map_err(because)
+        self.tell(async move |player: &mut ScenarioRunner, stage: &mut Stage| player.run_for(stage, 0))?
+            .map_err(because)
     }
 
     /// Lets time pass, at most so much; less if what is watched happens.
     pub fn pass(&mut self, span: u64, watch: Watch) -> Result<(), String> {
-        let (passed, ended) = self.tell(async move |player: &mut Player, stage: &mut Stage| {
+        let (passed, ended) = self.tell(async move |player: &mut ScenarioRunner, stage: &mut Stage| {
             let is_idle = watch.ends.is_empty() && watch.prints.is_empty();
             let slice = if is_idle { span } else { GLANCE };
             let mut passed = 0;
             while passed < span {
                 let next = slice.min(span - passed);
-                if let Err(stop) = player.pass(stage, next) {
+                if let Err(stop) = player.run_for(stage, next) {
                     return (passed, Err(stop));
                 }
                 passed += next;
@@ -205,7 +208,7 @@ impl Lab {
     /// Returns the new log lines of a tool's client library. Without a process, those of tools that have ended.
     fn log_of(&mut self, proc: Option<ProcId>, words: &[String]) -> String {
         let Some((world, player)) = self.place.as_deref_mut() else { return String::new() };
-        let Some(witness) = &mut player.observer.witness else { return String::new() };
+        let Some(witness) = &mut player.observer.session_log else { return String::new() };
         self.log.lines(world, witness, &self.tools, proc, words)
     }
 
@@ -235,8 +238,9 @@ impl Lab {
 
     /// What the wall clock of the lab host says.
     pub fn wall_ms(&self) -> i64 {
-        let clock =
-            |(world, _): (&World, &Player)| Some(world.clocks(world.host(sim::scenario::LAB)?).wall_ms);
+        let clock = |(world, _): (&World, &ScenarioRunner)| {
+            Some(world.clocks(world.host(sim::scenario::LAB)?).wall_ms)
+        };
         self.place().and_then(clock).unwrap_or(0)
     }
 
@@ -337,7 +341,7 @@ impl Lab {
 
     /// The names of the files of a node, and the text of one: paths without the first slash.
     pub fn files_of(&self, node: &str) -> Vec<String> {
-        let files = |(world, _): (&World, &Player)| Some(world.files(world.host(node)?));
+        let files = |(world, _): (&World, &ScenarioRunner)| Some(world.files(world.host(node)?));
         self.place().and_then(files).unwrap_or_default()
     }
 
@@ -362,10 +366,11 @@ fn is_down(state: ProcState) -> bool {
     matches!(state, ProcState::Down | ProcState::Halted)
 }
 
-fn because(stop: Stop) -> String {
+fn because(stop: RunFailure) -> String {
     match stop {
-        Stop::Expectation(why) | Stop::Liveness(why) => why,
-        Stop::Crash(why) => format!("a node stopped on an assertion, which is a bug of Highwater: {why}"),
-        Stop::Interrupted => "interrupted".to_owned(),
+        RunFailure::Crash(why) => {
+            format!("a node stopped on an assertion, which is a bug of Highwater: {why}")
+        }
+        other => other.to_string(),
     }
 }

@@ -13,7 +13,9 @@ pub fn rate(lab: &Lab, words: &[String]) -> Result<String, String> {
     let alert = words.iter().find(is_number).and_then(|word| word.parse().ok());
     let asked = words.iter().find(|word| !is_number(word));
     let look = lab.look().ok_or("this cluster is gone: `back` brings it back")?;
-    let Some(witness) = &look.player.observer.witness else { return Err("nobody has counted".to_owned()) };
+    let Some(witness) = &look.player.observer.session_log else {
+        return Err("nobody has counted".to_owned());
+    };
     let (begin, now) = (look.player.observer.origin, look.world.now());
     let of = |topic: &str| witness.acked(topic, begin, now);
     let busiest = witness.topics().max_by_key(|topic| of(topic).iter().sum::<u64>());

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use serde_json::{Value, json};
-use sim::runner::play::Player;
+use sim::runner::ScenarioRunner;
 use sim::scenario;
 use sim::world::Stage;
 
@@ -31,7 +31,7 @@ impl Lab {
                 "this session cannot be written as a scenario: please report what you typed".to_owned()
             );
         }
-        let ended = end.tell(async |player: &mut Player, stage: &mut Stage| {
+        let ended = end.tell(async |player: &mut ScenarioRunner, stage: &mut Stage| {
             // However it ends, a run of the file ends in the same way.
             let _ = player.finish(stage).await;
             stage.world().digest().end

@@ -13,6 +13,7 @@ pub mod copies;
 pub mod deletions;
 pub mod drops;
 pub mod raise;
+pub mod real_nodes;
 pub mod resends;
 pub mod returned;
 pub mod settings;

@@ -24,6 +24,9 @@ impl Judge {
             ProcEvent::PowerLost { .. } => {
                 self.process_gone(id);
                 self.quorum.power_lost(id);
+                if let Some(evidence) = &mut self.real_nodes {
+                    evidence.power_losses.insert(id, self.replicas.clock.moment());
+                }
                 self.disk_fault(id, if lied { FaultKind::LyingSyncs } else { FaultKind::PowerLoss });
             }
             ProcEvent::Wiped => {
@@ -71,14 +74,15 @@ impl Judge {
         before: Option<&PartitionState>,
         after: &PartitionState,
     ) {
-        let Some(before) = before else { return };
         let (topic, number) = (&*partition.topic, partition.partition);
-        if let Some(elections) = &mut self.unclean_on_real_nodes {
-            if was_unclean(before, after) {
-                elections.insert((topic.to_owned(), number), self.replicas.clock.moment());
+        if let Some(evidence) = &mut self.real_nodes {
+            evidence.replicas.insert((topic.to_owned(), number), after.replicas.clone());
+            if before.is_some_and(|before| was_unclean(before, after)) {
+                evidence.unclean_elections.insert((topic.to_owned(), number), self.replicas.clock.moment());
             }
             return;
         }
+        let Some(before) = before else { return };
         self.absence.changed(at, topic, number, before, after);
         let unclean = was_unclean(before, after);
         // The change that removes the last eligible replica after its unclean shutdown can also elect.

@@ -16,9 +16,9 @@ use std::sync::Arc;
 use wire::sorted::{SortedMap, SortedSet};
 
 use super::evidence::absence::Absence;
-use super::evidence::clock::Moment;
 use super::evidence::deletions::Deletions;
 use super::evidence::raise::Raise;
+use super::evidence::real_nodes::RealNodeEvidence;
 use super::evidence::resends::Resends;
 use super::evidence::returned::Returned;
 use super::evidence::settings::Settings;
@@ -98,8 +98,8 @@ pub struct Judge {
     producer_ids: SortedMap<i64, u32>,
     /// The transactional ids of each group's members.
     transactional_ids: SortedMap<Arc<str>, SortedSet<Arc<str>>>,
-    /// The last unclean election of each partition. Present only with real nodes, whose logs the checkers cannot see.
-    unclean_on_real_nodes: Option<SortedMap<(String, i32), Moment>>,
+    /// Present only with real nodes, whose logs the checkers cannot see.
+    real_nodes: Option<RealNodeEvidence>,
     /// The brokers that have started and are still opening their logs.
     loading: SortedSet<i32>,
     /// Faults are chosen so that enough other nodes keep the data.
@@ -141,7 +141,7 @@ impl Judge {
             returned: Returned::default(),
             producer_ids: SortedMap::new(),
             transactional_ids: SortedMap::new(),
-            unclean_on_real_nodes: None,
+            real_nodes: None,
             loading: SortedSet::new(),
             covered: false,
             findings: Vec::new(),
@@ -164,7 +164,7 @@ impl Judge {
 
     /// Declares that the nodes are real ones. Exemptions then rest on what clients and the metadata show.
     pub fn on_real_nodes(&mut self) {
-        self.unclean_on_real_nodes.get_or_insert_default();
+        self.real_nodes.get_or_insert_default();
     }
 
     /// From now on nothing is checked. Only a benchmark wants that.

@@ -38,7 +38,7 @@ fn in_background(draw: &Draw<'_>, words: &str, files: Value, again: &str) -> Val
     let servers: Vec<String> = bootstrap(&draw.player.scenario).iter().map(ToString::to_string).collect();
     let (tool, rest) = words.split_once(' ').expect("a tool with options");
     let line = format!("{tool} --bootstrap-server {} {rest}", servers.join(","));
-    let name = format!("chaos-{}-{}{again}", draw.player.chaoses, draw.slot.number);
+    let name = format!("chaos-{}-{}{again}", draw.player.chaos_count, draw.slot.number);
     let mut step = json!({ "command": line, "background": name });
     if !files.is_null() {
         step["files"] = files;

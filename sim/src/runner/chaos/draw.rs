@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use wire::drive::Nanos;
 use wire::sorted::SortedSet;
 
-use super::super::play::Player;
+use super::super::ScenarioRunner;
 use super::keep::{self, Harm, pair};
 use super::plan::{Plan, Slot};
 use super::{admin, keys};
@@ -49,7 +49,7 @@ pub struct Candidate {
 /// What candidates are drawn from.
 pub struct Draw<'a> {
     /// What is played.
-    pub player: &'a Player,
+    pub player: &'a ScenarioRunner,
     /// The world as it is.
     pub world: &'a World,
     /// What was drawn in advance.
@@ -214,7 +214,7 @@ impl Draw<'_> {
         let mut all = self.processes(brokers.clone(), lasts, |name| json!({ "kill": name }));
         for candidate in &mut all {
             let name = candidate.end.recover[0].clone();
-            let kept = format!("chaos-{}-{}", self.player.chaoses, self.slot.number);
+            let kept = format!("chaos-{}-{}", self.player.chaos_count, self.slot.number);
             let keeps = json!({ "snapshot": { "node": name, "name": kept } });
             let back = json!({ "restore": { "node": name, "snapshot": kept } });
             if !others {

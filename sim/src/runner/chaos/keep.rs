@@ -23,7 +23,7 @@ use broker_core::replica::ReplicaView;
 use wire::drive::Instant;
 use wire::sorted::{SortedMap, SortedSet};
 
-use super::super::play::Player;
+use super::super::ScenarioRunner;
 use crate::scenario::Keep;
 use crate::world::{ProcState, World};
 
@@ -177,37 +177,42 @@ impl Scene {
 // --- looking
 
 /// A setting of all nodes in milliseconds, as nanoseconds.
-fn millis(player: &Player, name: &str, default: u64) -> u64 {
+fn millis(player: &ScenarioRunner, name: &str, default: u64) -> u64 {
     let set = player.scenario.cluster.config.get(name);
     set.and_then(|text| text.parse().ok()).unwrap_or(default) * 1_000_000
 }
 
 /// Half of the time after which a leader takes a follower out of the ISR, in nanoseconds.
-pub fn patience(player: &Player) -> u64 {
+pub fn patience(player: &ScenarioRunner) -> u64 {
     millis(player, "replica.lag.time.max.ms", 30_000) / 2
 }
 
 /// When a broker that no controller hears is fenced for certain, in nanoseconds.
-pub fn fenced_after(player: &Player) -> u64 {
+pub fn fenced_after(player: &ScenarioRunner) -> u64 {
     millis(player, "broker.session.timeout.ms", 9_000) / 2 * 3
 }
 
 /// The newest image that a running node has.
-pub fn newest_image<'a>(player: &Player, world: &'a World) -> Option<&'a MetadataImage> {
+pub fn newest_image<'a>(player: &ScenarioRunner, world: &'a World) -> Option<&'a MetadataImage> {
     let nodes = player.scenario.cluster.nodes.iter();
     let images = nodes.filter_map(|n| Some(world.node(world.proc(&n.name)?)?.image()));
     images.max_by_key(|image| image.offset)
 }
 
 /// The view of the quorum of who has come furthest: voters come and go, and it knows best who they are.
-pub fn furthest_raft<'a>(player: &Player, world: &'a World) -> Option<&'a Raft> {
+pub fn furthest_raft<'a>(player: &ScenarioRunner, world: &'a World) -> Option<&'a Raft> {
     let nodes = player.scenario.cluster.nodes.iter();
     let rafts = nodes.filter_map(|n| Some(world.node(world.proc(&n.name)?)?.raft()));
     rafts.max_by_key(|raft| (raft.epoch(), raft.log_end_offset()))
 }
 
 /// `min.insync.replicas` of a topic, but not more than it has replicas.
-pub fn min_isr(player: &Player, image: Option<&MetadataImage>, topic: &str, replicas: usize) -> usize {
+pub fn min_isr(
+    player: &ScenarioRunner,
+    image: Option<&MetadataImage>,
+    topic: &str,
+    replicas: usize,
+) -> usize {
     let name = "min.insync.replicas";
     let of_topic = image.and_then(|i| i.configs.topic_value(topic, name)).and_then(|n| n.parse().ok());
     let of_nodes = || player.scenario.cluster.config.get(name).and_then(|n| n.parse().ok());
@@ -238,7 +243,7 @@ impl Known {
 }
 
 /// The cluster as it is. `apart` are the pairs that chaos itself keeps apart, and for how much longer.
-pub fn look(player: &Player, world: &World, apart: &SortedMap<Pair, u64>) -> Scene {
+pub fn look(player: &ScenarioRunner, world: &World, apart: &SortedMap<Pair, u64>) -> Scene {
     let nodes = &player.scenario.cluster.nodes;
     let image = newest_image(player, world);
     let mut scene = Scene {
@@ -309,12 +314,12 @@ pub fn look(player: &Player, world: &World, apart: &SortedMap<Pair, u64>) -> Sce
 }
 
 /// Whether enough others hold now what these nodes have on their disks.
-pub fn covers(player: &Player, world: &World, lose: &SortedSet<i32>) -> bool {
+pub fn covers(player: &ScenarioRunner, world: &World, lose: &SortedSet<i32>) -> bool {
     look(player, world, &SortedMap::new()).covers(lose)
 }
 
 /// Cuts that somebody else made last for good, as far as chaos knows.
-fn cut_already(player: &Player, world: &World, scene: &mut Scene) {
+fn cut_already(player: &ScenarioRunner, world: &World, scene: &mut Scene) {
     let nodes = &player.scenario.cluster.nodes;
     for (at, a) in nodes.iter().enumerate() {
         for b in &nodes[at + 1..] {

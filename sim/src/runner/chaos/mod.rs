@@ -5,7 +5,7 @@
 //!   if none may, the moment passes.
 //! - Each fault lasts for a drawn time; then chaos ends it: it starts, resumes, heals what it broke. When its own time is
 //!   over, it ends all that is left.
-//! - What it does are steps as a file has them, played by the [`Player`] like any other, told in the timeline and kept in
+//! - What it does are steps as a file has them, played by the [`ScenarioRunner`] like any other, told in the timeline and kept in
 //!   the [`schedule`]: a scenario with these steps in place of `chaos` is the same run.
 
 mod admin;
@@ -19,13 +19,13 @@ use serde_json::{Value, json};
 use wire::drive::Nanos;
 use wire::sorted::{SortedMap, SortedSet};
 
-use super::play::{Player, Stop};
+use super::{RunFailure, ScenarioRunner};
 use crate::scenario::{Chaos, Step, Verb, step_of};
 use crate::world::{ProcState, SimTime, Stage, World};
 use draw::{Candidate, Draw, End};
 use keep::{Harm, Scene};
 use plan::{Plan, Slot};
-pub use schedule::{Scheduled, fixed, settled};
+pub use schedule::{ScheduleError, Scheduled, fixed, settled};
 
 /// How long a broker that is restarted in its turn stays away, and how often it is asked whether it may go.
 const TURN: Nanos = Nanos::from_secs(1);
@@ -91,8 +91,13 @@ fn loses(step: &Value) -> bool {
 }
 
 /// Plays a `chaos` step.
-pub async fn play(player: &mut Player, stage: &mut Stage, step: &Step, chaos: &Chaos) -> Result<(), Stop> {
-    player.tell_step(stage, step, format!("chaos for {}", chaos.span));
+pub async fn play(
+    player: &mut ScenarioRunner,
+    stage: &mut Stage,
+    step: &Step,
+    chaos: &Chaos,
+) -> Result<(), RunFailure> {
+    player.log_step(stage.world().now(), step, format!("chaos for {}", chaos.span));
     let now = stage.world().now();
     let runs =
         |name: &String| stage.world().proc(name).is_some_and(|p| stage.world().state(p) != ProcState::Down);
@@ -102,7 +107,7 @@ pub async fn play(player: &mut Player, stage: &mut Stage, step: &Step, chaos: &C
         step,
         began: now,
         until: now + Nanos(chaos.span.0),
-        plan: Plan::new(player.seed, player.chaoses, chaos),
+        plan: Plan::new(player.seed, player.chaos_count, chaos),
         next: 0,
         active: Vec::new(),
         later: Vec::new(),
@@ -117,13 +122,13 @@ pub async fn play(player: &mut Player, stage: &mut Stage, step: &Step, chaos: &C
     let played = show.go_on(player, stage).await;
     player.observer.judge.covered(false);
     player.in_chaos = false;
-    player.chaoses += 1;
-    player.not_kept.append(&mut show.watch.broken);
+    player.chaos_count += 1;
+    player.chaos_warnings.append(&mut show.watch.broken);
     played
 }
 
 impl Show<'_> {
-    async fn go_on(&mut self, player: &mut Player, stage: &mut Stage) -> Result<(), Stop> {
+    async fn go_on(&mut self, player: &mut ScenarioRunner, stage: &mut Stage) -> Result<(), RunFailure> {
         loop {
             let at = self.next_at();
             self.pass(player, stage, at)?;
@@ -157,10 +162,15 @@ impl Show<'_> {
     }
 
     /// Lets time pass, and looks whether what is kept is.
-    fn pass(&mut self, player: &mut Player, stage: &mut Stage, at: SimTime) -> Result<(), Stop> {
+    fn pass(
+        &mut self,
+        player: &mut ScenarioRunner,
+        stage: &mut Stage,
+        at: SimTime,
+    ) -> Result<(), RunFailure> {
         let span = at.since(stage.world().now());
         let watch = &mut self.watch;
-        player.until(stage, span.0, |player, world| {
+        player.run_until(stage, span.0, |player, world| {
             watch.look(player, world);
             false
         })?;
@@ -171,7 +181,7 @@ impl Show<'_> {
     }
 
     /// The cluster as it is, with what is on its way to be so.
-    fn scene(&self, player: &Player, world: &World) -> Scene {
+    fn scene(&self, player: &ScenarioRunner, world: &World) -> Scene {
         let mut apart: SortedMap<keep::Pair, u64> = SortedMap::new();
         for fault in &self.active {
             for two in &fault.harm.apart {
@@ -192,7 +202,12 @@ impl Show<'_> {
     }
 
     /// A fault is due: the first candidate that may come does.
-    async fn strike(&mut self, player: &mut Player, stage: &mut Stage, slot: &Slot) -> Result<(), Stop> {
+    async fn strike(
+        &mut self,
+        player: &mut ScenarioRunner,
+        stage: &mut Stage,
+        slot: &Slot,
+    ) -> Result<(), RunFailure> {
         let left = self.until.since(stage.world().now());
         let world = stage.world();
         let draw = Draw { player, world, plan: &self.plan, slot, left };
@@ -236,10 +251,10 @@ impl Show<'_> {
     /// What follows on a fault is tried once a second until it may come, or chaos is over.
     async fn follow(
         &mut self,
-        player: &mut Player,
+        player: &mut ScenarioRunner,
         stage: &mut Stage,
         mut candidate: Candidate,
-    ) -> Result<(), Stop> {
+    ) -> Result<(), RunFailure> {
         let world = stage.world();
         let lives = |name: &String| {
             let state = world.proc(name).map(|proc| world.state(proc));
@@ -256,10 +271,10 @@ impl Show<'_> {
 
     async fn begin(
         &mut self,
-        player: &mut Player,
+        player: &mut ScenarioRunner,
         stage: &mut Stage,
         candidate: Candidate,
-    ) -> Result<(), Stop> {
+    ) -> Result<(), RunFailure> {
         for json in candidate.begin {
             self.act(player, stage, json).await?;
         }
@@ -277,7 +292,7 @@ impl Show<'_> {
     }
 
     /// The next broker of a rolling restart, once it may go.
-    async fn roll(&mut self, player: &mut Player, stage: &mut Stage) -> Result<(), Stop> {
+    async fn roll(&mut self, player: &mut ScenarioRunner, stage: &mut Stage) -> Result<(), RunFailure> {
         let now = stage.world().now();
         self.turn = now + TURN;
         let name = self.rolling[0].clone();
@@ -302,7 +317,12 @@ impl Show<'_> {
         self.begin(player, stage, candidate).await
     }
 
-    async fn act(&mut self, player: &mut Player, stage: &mut Stage, mut json: Value) -> Result<(), Stop> {
+    async fn act(
+        &mut self,
+        player: &mut ScenarioRunner,
+        stage: &mut Stage,
+        mut json: Value,
+    ) -> Result<(), RunFailure> {
         // As a fixed step it is no excuse either.
         if loses(&json) && self.keeps_data() {
             json["covered"] = json!(true);
@@ -314,11 +334,16 @@ impl Show<'_> {
         }
         let at = stage.world().now().since(self.began);
         player.schedule.push(Scheduled { chaos: self.step.index, at, step: json });
-        player.play(stage, &step, &mut StepReport::default()).await
+        player.execute(stage, &step, &mut StepReport::default()).await
     }
 
     /// A fault is over.
-    async fn end(&mut self, player: &mut Player, stage: &mut Stage, fault: Active) -> Result<(), Stop> {
+    async fn end(
+        &mut self,
+        player: &mut ScenarioRunner,
+        stage: &mut Stage,
+        fault: Active,
+    ) -> Result<(), RunFailure> {
         for name in fault.end.down {
             let lives = |p| !matches!(stage.world().state(p), ProcState::Down | ProcState::Halted);
             if stage.world().proc(&name).is_some_and(lives) {
@@ -335,7 +360,12 @@ impl Show<'_> {
     }
 
     /// A process runs again. One that was asked to stop and has not yet is killed, as those do who run it.
-    async fn recover(&mut self, player: &mut Player, stage: &mut Stage, name: &str) -> Result<(), Stop> {
+    async fn recover(
+        &mut self,
+        player: &mut ScenarioRunner,
+        stage: &mut Stage,
+        name: &str,
+    ) -> Result<(), RunFailure> {
         let Some(proc) = stage.world().proc(name) else { return Ok(()) };
         match stage.world().state(proc) {
             ProcState::Running | ProcState::Starting => Ok(()),
@@ -348,7 +378,7 @@ impl Show<'_> {
         }
     }
 
-    async fn end_all(&mut self, player: &mut Player, stage: &mut Stage) -> Result<(), Stop> {
+    async fn end_all(&mut self, player: &mut ScenarioRunner, stage: &mut Stage) -> Result<(), RunFailure> {
         self.later.clear();
         for fault in std::mem::take(&mut self.active) {
             self.end(player, stage, fault).await?;
@@ -373,13 +403,13 @@ struct Watch {
 }
 
 impl Watch {
-    fn new(player: &Player, world: &World, on: bool) -> Watch {
+    fn new(player: &ScenarioRunner, world: &World, on: bool) -> Watch {
         let mut watch = Watch { on, seen: u64::MAX, whole: SortedSet::new(), broken: Vec::new(), told: 0 };
         watch.look(player, world);
         watch
     }
 
-    fn look(&mut self, player: &Player, world: &World) {
+    fn look(&mut self, player: &ScenarioRunner, world: &World) {
         if !self.on || self.seen == player.observer.cluster.partition_changes {
             return;
         }

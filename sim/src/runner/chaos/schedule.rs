@@ -6,6 +6,17 @@ use wire::drive::Nanos;
 
 use crate::scenario::units;
 
+/// The reason why a scenario's `chaos` steps cannot be replaced by fixed ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ScheduleError {
+    #[error("the scenario has no steps")]
+    NoSteps,
+    #[error("step {0} repeats chaos, which cannot be replaced by fixed steps")]
+    RepeatedChaos(usize),
+    #[error("step {0} is chaos without a valid \"for\"")]
+    NoDuration(usize),
+}
+
 /// A step that chaos drew and played.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Scheduled {
@@ -26,19 +37,19 @@ impl Scheduled {
 
 /// The JSON of a scenario file with each `chaos` replaced by what it did in one run, at the same instants: a run with the
 /// same seed is the same run. A chaos inside a `repeat` cannot be replaced.
-pub fn fixed(scenario: &Value, schedule: &[ScheduledStep]) -> Result<Value, String> {
+pub fn fixed(scenario: &Value, schedule: &[ScheduledStep]) -> Result<Value, ScheduleError> {
     let mut fixed = scenario.clone();
-    let steps = scenario["steps"].as_array().ok_or("a scenario without steps")?;
+    let steps = scenario["steps"].as_array().ok_or(ScheduleError::NoSteps)?;
     let mut all = Vec::new();
     for (index, step) in steps.iter().enumerate() {
         let Some(chaos) = step.get("chaos") else {
             if step["repeat"].to_string().contains("\"chaos\":") {
-                return Err(format!("step {index} repeats chaos, which no fixed steps can stand for"));
+                return Err(ScheduleError::RepeatedChaos(index));
             }
             all.push(step.clone());
             continue;
         };
-        let span = chaos["for"].as_str().and_then(units::duration).ok_or("chaos without its time")?;
+        let span = chaos["for"].as_str().and_then(units::duration).ok_or(ScheduleError::NoDuration(index))?;
         let mut now = 0;
         let mut wait = |until: u64, all: &mut Vec<Value>| {
             if until > now {

@@ -62,8 +62,7 @@ impl Observer {
             self.delete_topic(&topic);
         }
         if let Event::LogStartOffsetAdvanced { partition, from, to, expired: true } = event {
-            let change = ClusterChange::Expired { partition, from: *from, to: *to };
-            for_each_subscriber!(self, |subscriber| subscriber.on_change(&change));
+            self.on_records_expired(partition, *from, *to);
         }
         of_deleted_topic
     }

@@ -1,5 +1,6 @@
 //! Takes events from the world, and passes them to the subscribers and to the state of the cluster.
 
+use broker_core::event::Event;
 use reports::{CHECKER, Tone};
 
 use super::subscriber::{Observed, Subscriber, for_each_subscriber};
@@ -89,6 +90,10 @@ impl Observer {
         let Some((proc, process)) = known else { return };
         let of_deleted_topic = match (&happened.what, process.role, world) {
             (What::Node(event), Role::Node(id), Some(_)) => self.apply_deletions(id, event),
+            (What::Node(Event::LogStartOffsetAdvanced { partition, from, to, expired: true }), _, None) => {
+                self.on_records_expired(partition, *from, *to);
+                false
+            }
             _ => false,
         };
 

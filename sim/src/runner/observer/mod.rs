@@ -7,6 +7,7 @@ mod checkers;
 mod clients;
 mod cluster;
 mod dispatch;
+mod polled;
 mod recorders;
 pub mod recording;
 mod roles;
@@ -23,8 +24,8 @@ use super::damage::DamageEvents;
 use super::export::Export;
 use super::group_history::GroupHistory;
 use super::logs::Content;
+use super::session_log::SessionLog;
 use super::stats::ClientStats;
-use super::witness::Witness;
 use crate::checkers::history::{FinalRead, PartitionIndex};
 use crate::checkers::judge::{Judge, Who};
 use crate::checkers::transactions::Hanging;
@@ -120,7 +121,7 @@ pub struct Observer {
     /// What is kept for explanations, in a run that repeats one which found something.
     recordings: Vec<Recording>,
     /// Sees what somebody wants to know who plays by hand.
-    pub witness: Option<Box<Witness>>,
+    pub session_log: Option<Box<SessionLog>>,
 }
 
 impl Observer {
@@ -143,7 +144,7 @@ impl Observer {
             export: None,
             camera: Camera::default(),
             recordings: Vec::new(),
-            witness: None,
+            session_log: None,
         }
     }
 

@@ -12,7 +12,7 @@ use crate::coverage::Coverage;
 use crate::film::{Camera, Heard};
 use crate::runner::export::Export;
 use crate::runner::narrator;
-use crate::runner::witness::Witness;
+use crate::runner::session_log::SessionLog;
 use crate::world::{ProcEvent, ProcId, SimTime, What};
 
 pub type Consoles = SortedMap<ProcId, Console>;
@@ -53,10 +53,15 @@ impl Subscriber for Vec<Recording> {
     }
 }
 
-impl Subscriber for Witness {
+impl Subscriber for SessionLog {
     fn on_event(&mut self, event: &Observed<'_>) {
         if let What::Client(client_event) = &event.happened.what {
-            self.hear(event.happened.at, event.proc, matches!(event.process.role, Role::Other), client_event);
+            self.record(
+                event.happened.at,
+                event.proc,
+                matches!(event.process.role, Role::Other),
+                client_event,
+            );
         }
     }
 

@@ -110,7 +110,7 @@ macro_rules! for_each_subscriber {
         for_each_subscriber!(@each $subscriber, $call;
             $observer.camera,
             $observer.recordings,
-            $observer.witness,
+            $observer.session_log,
             $observer.group_history,
             $observer.damage,
             $observer.export,

@@ -281,8 +281,15 @@ thread_local! {
 }
 
 /// Assertions inside a world become part of its report instead of going to standard error.
+///
+/// The hook of the host program still receives every panic outside a world. If the host sets a hook later, a run's
+/// assertions go to that one too, and its report lacks their location.
 fn quiet_assertions() {
     static ONCE: Once = Once::new();
+    // Changing the hook on a panicking thread, as from a destructor, would abort the process.
+    if std::thread::panicking() {
+        return;
+    }
     ONCE.call_once(|| {
         let before = panic::take_hook();
         panic::set_hook(Box::new(move |info| {

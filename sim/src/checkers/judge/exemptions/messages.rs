@@ -126,17 +126,20 @@ impl<'a> PartitionView<'a> {
 
     /// Judges by what a client can see of real nodes: its own settings, and the leaders in the metadata.
     fn missing_on_real_nodes(self, message: Option<Message>) -> Option<Exemption> {
-        let elections = self.judge.unclean_on_real_nodes.as_ref()?;
+        let real_nodes = self.judge.real_nodes.as_ref()?;
         let weak_acks = message.and_then(|message| self.producer(message)).and_then(|producer| {
             producer.weak_acks.map(|acks| acks.because(format!("{} sent it with {acks}.", producer.name)))
         });
-        weak_acks.or_else(|| {
-            let seen = elections.get(&(self.topic.to_owned(), self.partition))?;
-            let at = self.clock().format(seen.at);
-            let evidence = format!("At {at}, the partition had a new leader that had not been in the ISR.");
-            message
-                .is_none_or(|message| seen.follows(message))
-                .then(|| Excuse::UncleanElection.because(evidence))
-        })
+        weak_acks
+            .or_else(|| real_nodes.power_loss(self.topic, self.partition, message, &self.judge.settings))
+            .or_else(|| {
+                let seen = real_nodes.unclean_elections.get(&(self.topic.to_owned(), self.partition))?;
+                let at = self.clock().format(seen.at);
+                let evidence =
+                    format!("At {at}, the partition had a new leader that had not been in the ISR.");
+                message
+                    .is_none_or(|message| seen.follows(message))
+                    .then(|| Excuse::UncleanElection.because(evidence))
+            })
     }
 }

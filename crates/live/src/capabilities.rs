@@ -1,0 +1,109 @@
+//! The capabilities of real nodes.
+
+use sim::problem::Problem;
+use sim::runner::capabilities::{self, Capabilities, Capability, Unsupported};
+use sim::scenario::Scenario;
+
+/// The implementation of Kafka that the nodes run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NodeKind {
+    Highwater,
+    ApacheKafka,
+}
+
+impl Capabilities for NodeKind {
+    fn supports(&self, capability: Capability) -> Result<(), Unsupported> {
+        use Capability::*;
+        let reason = match capability {
+            Mutants | DynamicQuorum | Cut | FixedLatency | PowerLoss | NodeEvents | DeletionCauses
+                if *self == NodeKind::Highwater =>
+            {
+                return Ok(());
+            }
+            Mutants => "Apache Kafka has no bugs that can be switched on",
+            DynamicQuorum => "Apache Kafka's nodes are formatted only with controller.quorum.voters",
+            Cut | FixedLatency => "faults cannot be injected into the links between Apache Kafka's nodes",
+            PowerLoss => "it is not known which writes Apache Kafka's nodes have synced",
+            NodeEvents => "Apache Kafka's nodes emit no events",
+            DeletionCauses => {
+                "Apache Kafka's nodes do not report whether retention or kafka-delete-records deleted a record"
+            }
+            HostileClients => "hostile clients run only against simulated nodes",
+            Jam => "real links can be cut, but not jammed",
+            ConnectionReset => "connections of real nodes cannot be reset",
+            LinkModel => "real links support only a fixed latency",
+            NameResolution => "name resolution cannot be changed for real hosts",
+            CoveredLoss => {
+                "\"covered\" needs the log end offsets of all replicas, which real nodes do not expose"
+            }
+            DiskFaults => "faults cannot be injected into the disks of real nodes",
+            ClockFaults => "real nodes share the clock of this machine",
+            Chaos => "chaos draws faults that real nodes do not support",
+            LogEndOffsets => "real nodes do not expose log_end to clients; use high_watermark",
+            RebalanceCounts => "a real coordinator does not report how often a group was rebalanced",
+        };
+        Err(Unsupported(reason))
+    }
+}
+
+/// Checks that real nodes support a scenario. The diagnostic points into `text`, the content of the scenario's file.
+pub fn check(scenario: &Scenario, nodes: NodeKind, text: &str) -> Result<(), Problem> {
+    let result = capabilities::check(scenario, &nodes);
+    result.map_err(|feature| feature.diagnostic(text).help("the simulator supports it: leave out --live"))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+
+    /// Returns the text at which the diagnostic for these steps points: on Highwater's nodes, and on Apache Kafka's.
+    fn refused_at(steps: &str) -> [Option<String>; 2] {
+        let text = format!(
+            r#"{{ "title": "t", "cluster": {{ "brokers": 2, "controllers": 1 }},
+                 "topics": [{{ "name": "t", "partitions": 1, "replication_factor": 2 }}],
+                 "clients": {{ "c": {{ "consumer": {{ "topics": ["t"], "group": "g" }} }} }},
+                 "steps": [
+                   {{ "wait": "1s" }},
+                   {steps}
+                 ] }}"#
+        );
+        let scenario =
+            sim::scenario::parse(Path::new("t.json"), text.clone()).unwrap().variant(None).unwrap();
+        [NodeKind::Highwater, NodeKind::ApacheKafka].map(|nodes| {
+            let problem = check(&scenario, nodes, &text).err()?;
+            Some(text[problem.span].trim_matches('"').to_owned())
+        })
+    }
+
+    #[test]
+    fn unsupported_features_are_refused_at_their_key() {
+        let missed = r#"{ "expect": { "group": "g", "missed": 0 } }"#;
+        let missed_after_deletion = format!(r#"{{ "command": "kafka-delete-records --help" }}, {missed}"#);
+        for (steps, highwater, kafka) in [
+            (r#"{ "kill": "broker-1" }"#, None, None),
+            (r#"{ "power_off": "broker-1" }"#, None, Some("power_off")),
+            (r#"{ "power_off": "broker-1", "covered": true }"#, Some("covered"), Some("power_off")),
+            (
+                r#"{ "repeat": { "times": 2, "steps": [{ "wipe": "broker-1" }] } }"#,
+                Some("wipe"),
+                Some("wipe"),
+            ),
+            (r#"{ "expect": { "partition": "t-0", "log_end": 0 } }"#, Some("log_end"), Some("log_end")),
+            (r#"{ "cut": { "between": [["broker-1"], ["broker-2"]] } }"#, None, Some("cut")),
+            (r#"{ "link": { "from": ["c"], "to": ["broker-1"], "latency": "1s" } }"#, None, Some("link")),
+            (
+                r#"{ "link": { "from": ["c"], "to": ["broker-1"], "loss": "1%" } }"#,
+                Some("link"),
+                Some("link"),
+            ),
+            (r#"{ "expect": { "node": "broker-1", "event": "BecameLeader" } }"#, None, Some("event")),
+            (missed, None, None),
+            (&missed_after_deletion, None, Some("missed")),
+        ] {
+            let found = refused_at(steps);
+            assert_eq!([found[0].as_deref(), found[1].as_deref()], [highwater, kafka], "{steps}");
+        }
+    }
+}

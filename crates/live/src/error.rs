@@ -1,0 +1,54 @@
+//! The errors of starting and controlling real nodes.
+
+use std::io;
+use std::path::PathBuf;
+
+use sim::runner::RunError;
+use sim::runner::build::BuildError;
+use sim::runner::capabilities::UnsupportedFeature;
+use sim::runner::environment::EnvironmentError;
+
+/// The reason why there is no cluster to run a scenario on.
+#[derive(Debug, thiserror::Error)]
+pub enum LiveError {
+    /// The values that the seed drew for the scenario are invalid.
+    #[error(transparent)]
+    Scenario(#[from] RunError),
+    #[error(transparent)]
+    Unsupported(#[from] UnsupportedFeature),
+    #[error(transparent)]
+    Config(#[from] BuildError),
+    #[error(transparent)]
+    Highwater(#[from] server::UpError),
+    #[error(transparent)]
+    Kafka(#[from] KafkaError),
+}
+
+/// A failure to set up or control Apache Kafka's nodes.
+#[derive(Debug, thiserror::Error)]
+pub enum KafkaError {
+    #[error("{} is not Apache Kafka's directory: there is no libs/kafka_2.13-VERSION.jar in it", .0.display())]
+    NotKafkaHome(PathBuf),
+    #[error("Apache Kafka needs Java: install it, or set JAVA_HOME")]
+    NoJava,
+    #[error(
+        "Apache Kafka's nodes need loopback addresses such as 127.1.0.1, as on Linux, and none is available"
+    )]
+    NoLoopbackAddresses,
+    #[error("cannot create a temporary directory: {0}")]
+    TempDir(io::Error),
+    #[error("{}: {error}", path.display())]
+    Io { path: PathBuf, error: io::Error },
+    #[error("{node} cannot be formatted: {log_tail}")]
+    Format { node: String, log_tail: String },
+    #[error("{0} is not running")]
+    NotRunning(String),
+    #[error("cannot signal {node}: {error}")]
+    Signal { node: String, error: io::Error },
+}
+
+impl From<KafkaError> for EnvironmentError {
+    fn from(error: KafkaError) -> EnvironmentError {
+        EnvironmentError::Process(Box::new(error))
+    }
+}

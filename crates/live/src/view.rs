@@ -1,0 +1,144 @@
+//! The [`View`] on which expectations are evaluated for real nodes.
+
+use broker_core::event::PartitionState;
+use client::TopicPartition;
+use sim::runner::ScenarioRunner;
+use sim::runner::environment::ClusterProbe;
+use sim::runner::evaluate::{GroupState, QuorumView, View};
+use sim::runner::stats::ClientStats;
+use sim::scenario::Who;
+use sim::world::ProcState;
+use wire::sorted::{SortedMap, SortedSet};
+
+use crate::environment::LiveEnvironment;
+
+pub(crate) struct LiveView<'a> {
+    pub env: &'a LiveEnvironment,
+    pub runner: &'a ScenarioRunner,
+}
+
+impl LiveView<'_> {
+    /// Sums a group's lag over its clients' topics and the topics for which it has committed offsets.
+    fn lag(&self, group: &str, committed: &SortedMap<TopicPartition, i64>) -> Option<i64> {
+        let mut topics: SortedSet<String> = self.env.scenario.topics_of_group(group).into_iter().collect();
+        topics.extend(committed.keys().map(|partition| partition.topic.to_string()));
+        let mut lag = 0;
+        for topic in &topics {
+            for index in self.partitions(topic) {
+                let partition = TopicPartition::new(topic.as_str(), index);
+                let offsets = self.env.snapshot.offsets.get(&partition)?;
+                lag +=
+                    (offsets.high_watermark - committed.get(&partition).unwrap_or(&offsets.log_start)).max(0);
+            }
+        }
+        Some(lag)
+    }
+}
+
+impl View for LiveView<'_> {
+    fn now(&self) -> u64 {
+        self.env.now.0
+    }
+
+    fn changed_at(&self) -> u64 {
+        self.runner.changed_at().0
+    }
+
+    fn partitions(&self, topic: &str) -> Vec<i32> {
+        let keys = self.runner.observer.cluster.partitions.keys();
+        keys.filter(|(known, _)| known == topic).map(|(_, index)| *index).collect()
+    }
+
+    fn partition(&self, topic: &str, partition: i32) -> Option<PartitionState> {
+        self.runner.observer.cluster.partitions.get(&(topic.to_owned(), partition)).cloned()
+    }
+
+    fn leader_log(&self, topic: &str, partition: i32) -> Option<(i64, i64)> {
+        // Clients do not see the log end offset, so `log_end` is refused before the run.
+        let offsets = self.env.snapshot.offsets.get(&TopicPartition::new(topic, partition))?;
+        Some((offsets.high_watermark, offsets.high_watermark))
+    }
+
+    fn same_log(&self, topic: &str, partition: i32) -> Option<bool> {
+        let isr = self.partition(topic, partition)?.isr;
+        let mut logs = isr.iter().map(|broker| self.env.segments(*broker, topic, partition));
+        let first = logs.next()??;
+        for log in logs {
+            if log?.bytes != first.bytes {
+                return Some(false);
+            }
+        }
+        Some(true)
+    }
+
+    fn client(&self, name: &str) -> Option<&ClientStats> {
+        self.runner.observer.stats(name)
+    }
+
+    fn printed(&self, name: &str) -> Option<String> {
+        let names = self.runner.resolve(self.env, &Who::Name(name.to_owned())).ok()?;
+        let console = self.runner.observer.consoles.get(&self.env.process(names.last()?)?);
+        Some(console.map_or_else(String::new, |console| console.stdout.clone() + &console.stderr))
+    }
+
+    fn node_state(&self, name: &str) -> String {
+        let mut nodes = self.env.scenario.cluster.nodes.iter();
+        let is_fenced = nodes.any(|node| node.name == name && node.broker && !self.env.is_unfenced(node.id));
+        match self.env.process(name).map_or(ProcState::Down, |proc| self.env.process_state(proc)) {
+            ProcState::Running if is_fenced => "fenced".to_owned(),
+            state => state.to_string(),
+        }
+    }
+
+    fn node_events(&self, name: &str) -> Vec<(String, Option<String>)> {
+        let events = self.runner.observer.node_events.get(name).into_iter().flatten();
+        events.map(|(event, partition)| ((*event).to_owned(), partition.clone())).collect()
+    }
+
+    fn group(&self, name: &str) -> Result<GroupState, String> {
+        let known = self.env.snapshot.groups.get(name);
+        let known = known.ok_or_else(|| format!("group {name}: no coordinator responds now"))?;
+        let known = known.as_ref().map_err(|error| format!("group {name}: {}", error.message))?;
+        let mut group = GroupState {
+            state: known.description.state.clone(),
+            members: known.description.members.len(),
+            committed: known.committed.iter().map(|(key, offset)| (key.to_string(), *offset)).collect(),
+            lag: self.lag(name, &known.committed),
+            ..GroupState::default()
+        };
+        for member in &known.description.members {
+            let partitions = group.assigned.entry(member.client_id.clone()).or_default();
+            partitions.extend(member.assignment.iter().map(ToString::to_string));
+            partitions.sort();
+        }
+        if let Some(processed) = self.runner.observer.clients.processing.of_group(name) {
+            (group.processed, group.reprocessed) = (processed.records, processed.again);
+        }
+        Ok(group)
+    }
+
+    fn missed(&self, group: &str) -> Option<u64> {
+        let committed = &self.env.snapshot.groups.get(group)?.as_ref().ok()?.committed;
+        committed.iter().map(|(key, offset)| self.runner.missed_records(self.env, group, key, *offset)).sum()
+    }
+
+    fn quorum(&self) -> QuorumView {
+        self.env.snapshot.quorum.clone().unwrap_or_default()
+    }
+
+    fn violations(&self) -> SortedSet<String> {
+        self.runner.observer.found_names()
+    }
+
+    fn has_violation(&self, name: &str) -> bool {
+        self.runner.observer.judge.findings.iter().any(|finding| finding.is_called(name))
+    }
+
+    fn resolve(&self, target: &Who) -> Result<Vec<i32>, String> {
+        self.runner.resolve_node_ids(self.env, target).map_err(|error| error.to_string())
+    }
+
+    fn resolve_names(&self, target: &Who) -> Result<Vec<String>, String> {
+        self.runner.resolve(self.env, target).map_err(|error| error.to_string())
+    }
+}

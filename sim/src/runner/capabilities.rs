@@ -1,0 +1,194 @@
+//! Optional features of an environment, and the check that a scenario needs only those that it has.
+
+use std::ops::Range;
+
+use crate::problem::Problem;
+use crate::scenario::{
+    BOOTSTRAP_SERVERS, ClientKind, Expect, ExpectField, LinkSettings, Scenario, Step, Verb,
+};
+
+/// A feature that not every environment has. All of them can run clients and commands, start, kill, stop and pause
+/// processes, and evaluate expectations on what a client can observe.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Capability {
+    Mutants,
+    /// A quorum that is formatted with its initial voters (KIP-853).
+    DynamicQuorum,
+    HostileClients,
+    Cut,
+    Jam,
+    ConnectionReset,
+    /// Links with a constant additional latency.
+    FixedLatency,
+    /// Links with a range of latencies, a tail, a bandwidth, packet loss or slow connects.
+    LinkModel,
+    NameResolution,
+    PowerLoss,
+    /// `covered`, which needs the log end offsets of all replicas.
+    CoveredLoss,
+    /// `wipe`, `snapshot`, `restore` and `disk`.
+    DiskFaults,
+    ClockFaults,
+    Chaos,
+    LogEndOffsets,
+    RebalanceCounts,
+    NodeEvents,
+    /// Distinguishing records that retention deleted from those that `kafka-delete-records` deleted.
+    DeletionCauses,
+}
+
+/// The reason why an environment lacks a [`Capability`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct Unsupported(pub &'static str);
+
+/// The features of an environment. They are known before it is started.
+pub trait Capabilities {
+    fn supports(&self, capability: Capability) -> Result<(), Unsupported>;
+}
+
+/// A part of a scenario that an environment does not support.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("\"{key}\" is not supported: {reason}")]
+pub struct UnsupportedFeature {
+    /// The key of the scenario file that needs the capability.
+    key: String,
+    origin: Origin,
+    reason: Unsupported,
+}
+
+/// The part of a scenario file from which a key is searched.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Origin {
+    File,
+    /// A step that begins on this line, counted from 1.
+    Step(usize),
+    Finally,
+}
+
+impl UnsupportedFeature {
+    /// Returns a diagnostic that points at the feature in `text`, the content of the scenario file.
+    pub fn diagnostic(&self, text: &str) -> Problem {
+        let start = match self.origin {
+            Origin::File => 0,
+            Origin::Step(line) => text.split_inclusive('\n').take(line.saturating_sub(1)).map(str::len).sum(),
+            Origin::Finally => text.find("\"finally\"").unwrap_or(0),
+        };
+        Problem::new(span_of_key(text, start, &self.key), self.reason.0)
+    }
+}
+
+/// Returns the span of the first `key` after `start`. An override may have added the key: then it is the rest of the line.
+fn span_of_key(text: &str, start: usize, key: &str) -> Range<usize> {
+    let (rest, quoted) = (&text[start..], format!("\"{key}\""));
+    match rest.find(&quoted) {
+        Some(offset) => start + offset..start + offset + quoted.len(),
+        None => start..start + rest.lines().next().map_or(0, str::len),
+    }
+}
+
+/// Returns the first feature of a scenario that the environment does not support, as an error.
+pub fn check(scenario: &Scenario, environment: &dyn Capabilities) -> Result<(), UnsupportedFeature> {
+    let check = Check { environment, deletes_records: deletes_records(scenario) };
+    if !scenario.cluster.mutants.is_empty() {
+        check.require(Capability::Mutants, Origin::File, "mutants")?;
+    }
+    if scenario.cluster.config.contains_key(BOOTSTRAP_SERVERS) {
+        check.require(Capability::DynamicQuorum, Origin::File, BOOTSTRAP_SERVERS)?;
+    }
+    for client in scenario.clients.iter().filter(|client| matches!(client.kind, ClientKind::Hostile { .. })) {
+        check.require(Capability::HostileClients, Origin::File, &client.name)?;
+    }
+    scenario.steps.iter().try_for_each(|step| check.step(step))?;
+    scenario.finally.expect.iter().try_for_each(|expect| check.expectation(expect, Origin::Finally))
+}
+
+struct Check<'a> {
+    environment: &'a dyn Capabilities,
+    deletes_records: bool,
+}
+
+impl Check<'_> {
+    fn require(&self, capability: Capability, origin: Origin, key: &str) -> Result<(), UnsupportedFeature> {
+        let supported = self.environment.supports(capability);
+        supported.map_err(|reason| UnsupportedFeature { key: key.to_owned(), origin, reason })
+    }
+
+    fn step(&self, step: &Step) -> Result<(), UnsupportedFeature> {
+        let origin = Origin::Step(step.line);
+        let require = |capability| self.require(capability, origin, step.verb.word());
+        match &step.verb {
+            Verb::Wait(_) | Verb::Command(_) | Verb::Type(_) | Verb::Heal(_) => {}
+            Verb::Start(_) | Verb::Kill(_) | Verb::Stop(..) | Verb::Pause(_) | Verb::Resume(_) => {}
+            Verb::Repeat(repeat) => repeat.steps.iter().try_for_each(|step| self.step(step))?,
+            Verb::Expect(expect) => self.expectation(expect, origin)?,
+            Verb::Cut(cut) => {
+                require(Capability::Cut)?;
+                if cut.jam {
+                    self.require(Capability::Jam, origin, "jam")?;
+                }
+                if cut.reset {
+                    self.require(Capability::ConnectionReset, origin, "reset")?;
+                }
+            }
+            Verb::Link(link) => {
+                require(Capability::FixedLatency)?;
+                if link.settings.as_ref().is_some_and(|settings| fixed_latency(settings).is_none()) {
+                    require(Capability::LinkModel)?;
+                }
+            }
+            Verb::Reset(_) => require(Capability::ConnectionReset)?,
+            Verb::Names(_) => require(Capability::NameResolution)?,
+            Verb::PowerOff(..) => require(Capability::PowerLoss)?,
+            Verb::Wipe(_) | Verb::Snapshot(_) | Verb::Restore(_) | Verb::Disk(_) => {
+                require(Capability::DiskFaults)?;
+            }
+            Verb::Clock(_) => require(Capability::ClockFaults)?,
+            Verb::Chaos(_) => require(Capability::Chaos)?,
+        }
+        if step.covered {
+            self.require(Capability::CoveredLoss, origin, "covered")?;
+        }
+        Ok(())
+    }
+
+    fn expectation(&self, expect: &Expect, origin: Origin) -> Result<(), UnsupportedFeature> {
+        for (field, _) in &expect.fields {
+            let capability = match field {
+                ExpectField::LogEnd => Capability::LogEndOffsets,
+                ExpectField::Rebalances => Capability::RebalanceCounts,
+                ExpectField::Event => Capability::NodeEvents,
+                ExpectField::Missed if self.deletes_records => Capability::DeletionCauses,
+                _ => continue,
+            };
+            self.require(capability, origin, field.key())?;
+        }
+        Ok(())
+    }
+}
+
+/// Returns the latency in nanoseconds if the settings consist of nothing but a constant one, and 0 if they are empty.
+pub fn fixed_latency(settings: &LinkSettings) -> Option<u64> {
+    let only_latency = *settings == LinkSettings { latency: settings.latency, ..LinkSettings::default() };
+    let (low, high) = settings.latency.map_or((0, 0), |latency| (latency.low.0, latency.high.0));
+    (only_latency && low == high).then_some(low)
+}
+
+/// Returns whether a step or an admin client of the scenario runs `kafka-delete-records`.
+pub fn deletes_records(scenario: &Scenario) -> bool {
+    let is_tool = |words: &[String]| words.first().is_some_and(|tool| tool == "kafka-delete-records");
+    let mut clients = scenario.clients.iter();
+    clients.any(|client| matches!(&client.kind, ClientKind::Admin { words, .. } if is_tool(words)))
+        || any_verb(
+            &scenario.steps,
+            &|verb| matches!(verb, Verb::Command(command) if is_tool(&command.words)),
+        )
+}
+
+/// Returns whether any step satisfies `test`, including those inside a `repeat`.
+pub(super) fn any_verb(steps: &[Step], test: &dyn Fn(&Verb) -> bool) -> bool {
+    steps.iter().any(|step| match &step.verb {
+        Verb::Repeat(repeat) => any_verb(&repeat.steps, test),
+        verb => test(verb),
+    })
+}

@@ -1,0 +1,195 @@
+//! The verbs that change a host's disk or clock: `wipe`, `snapshot`, `restore`, `disk` and `clock`. Only the simulator
+//! supports them.
+
+use std::slice;
+
+use reports::{StepReport, Tone};
+
+use super::target::process_named;
+use super::{RunFailure, ScenarioRunner, TargetError};
+use crate::scenario::{Clock, DiskFault, Restore, Snapshot, Source, Step, Who, same_dir};
+use crate::world::{self, FaultKind, Stage, World};
+
+/// The reason why a disk fault cannot be applied to a node.
+#[derive(Debug, thiserror::Error)]
+enum DiskFaultError {
+    #[error("{0} is not a node: it has no disk")]
+    NotANode(String),
+    #[error("{node} has no log directory \"{dir}\"; its log directories are {}", known.join(", "))]
+    UnknownLogDir { node: String, dir: String, known: Vec<String> },
+    #[error("{partition} is not stored on {location}: no node has files of it")]
+    PartitionNowhere { partition: String, location: String },
+    #[error("{partition} is not stored on {location} now; it is on {}", nodes.join(", "))]
+    PartitionElsewhere { partition: String, location: String, nodes: Vec<String> },
+}
+
+impl ScenarioRunner {
+    pub(super) fn wipe_disk(
+        &mut self,
+        stage: &mut Stage,
+        step: &Step,
+        node: &Who,
+        report: &mut StepReport,
+    ) -> Result<(), RunFailure> {
+        let names = self.resolve_step(stage.world(), step, "wipe", slice::from_ref(node), report)?;
+        self.record_data_loss(stage, step, &names)?;
+        for name in names {
+            let proc = process_named(stage.world(), &name)?;
+            stage.world_mut().wipe(proc).map_err(|error| RunFailure::in_verb("wipe", error))?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn snapshot_disk(
+        &mut self,
+        stage: &mut Stage,
+        step: &Step,
+        Snapshot { node, name }: &Snapshot,
+        report: &mut StepReport,
+    ) -> Result<(), RunFailure> {
+        let action = format!("keep as \"{name}\" the disk of");
+        for node in self.resolve_step(stage.world(), step, &action, slice::from_ref(node), report)? {
+            let host = host_of(stage.world(), &node)?;
+            stage.world_mut().snapshot(host, name);
+        }
+        Ok(())
+    }
+
+    pub(super) fn restore_disk(
+        &mut self,
+        stage: &mut Stage,
+        step: &Step,
+        Restore { node, from }: &Restore,
+        report: &mut StepReport,
+    ) -> Result<(), RunFailure> {
+        let (snapshot, action) = match from {
+            Source::Snapshot(name) => (name.clone(), format!("the disk \"{name}\" for")),
+            Source::Node(source) => {
+                let names = self.resolve(stage.world(), source)?;
+                let [source] = names.as_slice() else {
+                    return Err(RunFailure::in_verb("restore", "expected the disk of one node"));
+                };
+                let host = host_of(stage.world(), source)?;
+                stage.world_mut().snapshot(host, source);
+                (source.clone(), format!("a copy of the disk of {source} for"))
+            }
+        };
+        let names = self.resolve_step(stage.world(), step, &action, slice::from_ref(node), report)?;
+        self.record_data_loss(stage, step, &names)?;
+        for name in names {
+            let proc = process_named(stage.world(), &name)?;
+            stage
+                .world_mut()
+                .restore(proc, &snapshot)
+                .map_err(|error| RunFailure::in_verb("restore", error))?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn disk_fault(
+        &mut self,
+        stage: &mut Stage,
+        step: &Step,
+        fault: &DiskFault,
+        report: &mut StepReport,
+    ) -> Result<(), RunFailure> {
+        let action = format!("disk {} of", fault.word());
+        for name in self.resolve_step(stage.world(), step, &action, slice::from_ref(&fault.node), report)? {
+            let host = host_of(stage.world(), &name)?;
+            let under =
+                self.affected_paths(stage.world(), &name, host, fault).map_err(RunFailure::expectation)?;
+            let Some(kind) = fault.fault else {
+                stage.world_mut().heal_disk(host, &under);
+                continue;
+            };
+            let fault = world::DiskFault { kind, under, after: fault.after };
+            if !matches!(kind, FaultKind::BitFlip(..)) {
+                self.observer.tell(stage.world().now(), &name, format!("its disk: {fault}"), Tone::Bad);
+            }
+            stage.world_mut().disk_fault(host, fault);
+        }
+        Ok(())
+    }
+
+    /// Returns the directories that a disk fault affects. An empty list means the whole disk.
+    fn affected_paths(
+        &self,
+        world: &World,
+        name: &str,
+        host: u32,
+        fault: &DiskFault,
+    ) -> Result<Vec<String>, DiskFaultError> {
+        let cluster = &self.scenario.cluster;
+        let node = cluster.nodes.iter().find(|node| node.name == name);
+        let known = cluster.log_dirs(node.ok_or_else(|| DiskFaultError::NotANode(name.to_owned()))?);
+        if let Some(dir) = fault.dir.as_ref().filter(|dir| !known.iter().any(|known| same_dir(known, dir))) {
+            return Err(DiskFaultError::UnknownLogDir { node: name.to_owned(), dir: dir.clone(), known });
+        }
+        let dir = fault.dir.as_ref().map(|dir| dir.trim_matches('/').to_owned());
+        let Some((topic, partition)) = &fault.partition else { return Ok(dir.into_iter().collect()) };
+        let partition = format!("{topic}-{partition}");
+        let mut paths = world.disk(host).dirs_named(&partition);
+        if let Some(dir) = &dir {
+            paths.retain(|path| path.strip_prefix(dir.as_str()).is_some_and(|rest| rest.starts_with('/')));
+        }
+        if !paths.is_empty() {
+            return Ok(paths);
+        }
+        let has_partition = |name: &String| {
+            world.host(name).is_some_and(|host| !world.disk(host).dirs_named(&partition).is_empty())
+        };
+        let nodes: Vec<String> =
+            cluster.nodes.iter().map(|node| node.name.clone()).filter(has_partition).collect();
+        let location = dir.map_or_else(|| name.to_owned(), |dir| format!("{name} in /{dir}"));
+        Err(if nodes.is_empty() {
+            DiskFaultError::PartitionNowhere { partition, location }
+        } else {
+            DiskFaultError::PartitionElsewhere { partition, location, nodes }
+        })
+    }
+
+    pub(super) fn change_clock(
+        &mut self,
+        stage: &mut Stage,
+        step: &Step,
+        clock: &Clock,
+        report: &mut StepReport,
+    ) -> Result<(), RunFailure> {
+        let targets = slice::from_ref(&clock.node);
+        for name in self.resolve_step(stage.world(), step, "change the clock of", targets, report)? {
+            let host = host_of(stage.world(), &name)?;
+            let world = stage.world_mut();
+            if clock.right {
+                world.heal_clock(host);
+            }
+            if let Some(nanos) = clock.step {
+                world.step_clock(host, nanos);
+            }
+            if let Some(ppm) = clock.drift_ppm {
+                world.drift_clock(host, ppm);
+            }
+            let skew = world.clock_ahead(host);
+            self.max_clock_skew = self.max_clock_skew.max(skew.unsigned_abs());
+            self.observer.tell(world.now(), &name, describe_clock(clock, skew), Tone::Plain);
+        }
+        Ok(())
+    }
+}
+
+fn host_of(world: &World, process: &str) -> Result<u32, TargetError> {
+    Ok(world.host_of(process_named(world, process)?))
+}
+
+/// `skew` is in nanoseconds, and positive for a clock that is ahead.
+fn describe_clock(clock: &Clock, skew: i64) -> String {
+    let ms = skew as f64 / 1e6;
+    let offset = match skew {
+        0 => "its wall clock is right now".to_owned(),
+        1.. => format!("its wall clock is {ms} ms ahead"),
+        _ => format!("its wall clock is {} ms behind", -ms),
+    };
+    match clock.drift_ppm {
+        Some(ppm) => format!("its wall clock gains {ppm} us a second; {offset}"),
+        None => offset,
+    }
+}

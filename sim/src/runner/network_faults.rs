@@ -1,0 +1,164 @@
+//! The verbs that change the network: `cut`, `reset`, `heal`, `link` and `names`.
+
+use super::environment::{ClusterProbe, Environment, Links, NetworkChange};
+use super::target::join;
+use super::{RunFailure, ScenarioRunner, TargetError};
+use crate::scenario::{Cut, Direction, Heal, LAB, Link, LinkSettings, NamesFault, Step, Who};
+
+/// The target that selects all hosts which neither side names.
+const REST: &str = "rest";
+
+impl ScenarioRunner {
+    pub(super) fn cut<E: Environment>(
+        &mut self,
+        env: &mut E,
+        step: &Step,
+        cut: &Cut,
+    ) -> Result<(), RunFailure> {
+        let (a, b) = self.resolve_sides(env.probe(), &cut.a, &cut.b)?;
+        let links = Links { a: &a, b: &b, direction: cut.direction };
+        let verb = if cut.jam { "jam" } else { "cut" };
+        self.log_step(env.now(), step, format!("{verb} {}", describe_sides(cut)));
+        if !cut.jam {
+            return apply(env, NetworkChange::Cut { links, reset: cut.reset });
+        }
+        apply(env, NetworkChange::Jam(links))?;
+        if cut.reset {
+            apply(env, NetworkChange::ResetConnections(links))?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn reset_connections<E: Environment>(
+        &mut self,
+        env: &mut E,
+        step: &Step,
+        cut: &Cut,
+    ) -> Result<(), RunFailure> {
+        let (a, b) = self.resolve_sides(env.probe(), &cut.a, &cut.b)?;
+        self.log_step(env.now(), step, format!("reset the connections {}", describe_sides(cut)));
+        apply(env, NetworkChange::ResetConnections(Links { a: &a, b: &b, direction: cut.direction }))
+    }
+
+    pub(super) fn heal<E: Environment>(
+        &mut self,
+        env: &mut E,
+        step: &Step,
+        heal: &Heal,
+    ) -> Result<(), RunFailure> {
+        match heal {
+            Heal::All => {
+                self.log_step(env.now(), step, "heal all cuts".to_owned());
+                apply(env, NetworkChange::HealAllCuts)
+            }
+            Heal::Everything => {
+                self.log_step(env.now(), step, "heal all network, disk and clock faults".to_owned());
+                env.heal_everything();
+                Ok(())
+            }
+            Heal::Between(cut) => {
+                let (a, b) = self.resolve_sides(env.probe(), &cut.a, &cut.b)?;
+                self.log_step(env.now(), step, format!("heal {}", describe_sides(cut)));
+                apply(env, NetworkChange::Heal(Links { a: &a, b: &b, direction: cut.direction }))
+            }
+        }
+    }
+
+    pub(super) fn configure_links<E: Environment>(
+        &mut self,
+        env: &mut E,
+        step: &Step,
+        link: &Link,
+    ) -> Result<(), RunFailure> {
+        let (a, b) = self.resolve_sides(env.probe(), &link.from, &link.to)?;
+        let settings = link.settings.as_ref();
+        let text = settings.map_or("as at the start".to_owned(), describe_settings);
+        self.log_step(env.now(), step, format!("link {} to {}: {text}", join(&link.from), join(&link.to)));
+        let links = Links { a: &a, b: &b, direction: link.direction };
+        apply(env, NetworkChange::Configure { links, settings, defaults: &self.scenario.cluster.network })
+    }
+
+    pub(super) fn change_name_resolution<E: Environment>(
+        &mut self,
+        env: &mut E,
+        step: &Step,
+        fault: &NamesFault,
+    ) -> Result<(), RunFailure> {
+        // The two lists are resolved separately, since a host may be in both. An empty list selects all hosts.
+        let all = [Who::Name(REST.to_owned())];
+        let hosts = |targets: &[Who]| {
+            self.resolve_sides(env.probe(), if targets.is_empty() { &all } else { targets }, &[])
+        };
+        let ((at, _), (of, _)) = (hosts(&fault.at)?, hosts(&fault.of)?);
+        let describe =
+            |targets: &[Who]| if targets.is_empty() { "everybody".to_owned() } else { join(targets) };
+        let ability = if fault.resolved { "can resolve" } else { "cannot resolve" };
+        let text = format!("{} {ability} the names of {}", describe(&fault.at), describe(&fault.of));
+        self.log_step(env.now(), step, text);
+        apply(env, NetworkChange::NameResolution { at: &at, of: &of, resolves: fault.resolved })
+    }
+
+    /// Returns the hosts of both sides.
+    fn resolve_sides(
+        &self,
+        probe: &impl ClusterProbe,
+        a: &[Who],
+        b: &[Who],
+    ) -> Result<(Vec<u32>, Vec<u32>), TargetError> {
+        let (mut a, a_has_rest) = self.resolve_side(probe, a)?;
+        let (mut b, b_has_rest) = self.resolve_side(probe, b)?;
+        let rest: Vec<u32> = probe.hosts().filter(|host| !a.contains(host) && !b.contains(host)).collect();
+        if a_has_rest {
+            a.extend(&rest);
+        }
+        if b_has_rest {
+            b.extend(&rest);
+        }
+        Ok((a, b))
+    }
+
+    /// Returns the hosts that the targets name, and whether [`REST`] is among the targets.
+    fn resolve_side(
+        &self,
+        probe: &impl ClusterProbe,
+        targets: &[Who],
+    ) -> Result<(Vec<u32>, bool), TargetError> {
+        let (mut hosts, mut has_rest) = (Vec::new(), false);
+        for target in targets {
+            match target {
+                Who::Name(name) if name == REST => has_rest = true,
+                Who::Name(name) if name == LAB => hosts.extend(probe.host(LAB)),
+                target => {
+                    for name in self.resolve(probe, target)? {
+                        hosts.push(probe.host(&name).ok_or(TargetError::NotStarted(name))?);
+                    }
+                }
+            }
+        }
+        Ok((hosts, has_rest))
+    }
+}
+
+fn apply<E: Environment>(env: &mut E, change: NetworkChange<'_>) -> Result<(), RunFailure> {
+    env.change_network(change).map_err(RunFailure::expectation)
+}
+
+fn describe_sides(cut: &Cut) -> String {
+    let sides = format!("{} | {}", join(&cut.a), join(&cut.b));
+    match cut.direction {
+        Direction::Both => sides,
+        Direction::Forth => format!("{sides}, forth only"),
+        Direction::Back => format!("{sides}, back only"),
+    }
+}
+
+fn describe_settings(settings: &LinkSettings) -> String {
+    let parts = [
+        settings.latency.map(|latency| format!("latency {latency}")),
+        settings.tail.map(|(share, latency)| format!("latency {latency} for {:.1} %", share * 100.0)),
+        settings.bandwidth.map(|bytes| format!("{} KiB/s", bytes / 1024)),
+        settings.loss.map(|share| format!("{:.1} % loss", share * 100.0)),
+        settings.connect.map(|delay| format!("connections take {delay} longer")),
+    ];
+    parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
+}

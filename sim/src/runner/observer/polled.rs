@@ -1,0 +1,46 @@
+//! Updates the state of a cluster of real nodes, which is polled with admin requests.
+
+use broker_core::event::{PartitionState, TopicPartition};
+use wire::sorted::SortedMap;
+
+use super::Observer;
+use super::subscriber::{ClusterChange, Subscriber, for_each_subscriber};
+use crate::runner::narrator;
+use crate::world::SimTime;
+
+impl Observer {
+    /// Replaces the states of all partitions by those that a broker has returned. With `write_timeline`, changes become
+    /// timeline entries.
+    pub fn on_polled_partitions(
+        &mut self,
+        now: SimTime,
+        partitions: &SortedMap<(String, i32), PartitionState>,
+        write_timeline: bool,
+    ) {
+        self.judge.on_real_nodes();
+        self.cluster.partitions_version += 1;
+        self.cluster.partitions.retain(|key, _| partitions.contains_key(key));
+        for (key, after) in partitions {
+            let before = self.cluster.partitions.get(key);
+            // This broker may be behind the one that responded last time.
+            if before.is_some_and(|before| before == after || before.leader_epoch > after.leader_epoch) {
+                continue;
+            }
+            let partition = TopicPartition::new(key.0.as_str(), key.1);
+            self.judge.changed(now, &partition, before, after);
+            let entry =
+                before.and_then(|before| narrator::partition_seen(&partition.to_string(), before, after));
+            if let Some((text, tone)) = entry.filter(|_| write_timeline && !key.0.starts_with("__")) {
+                self.tell(now, "cluster", text, tone);
+            }
+            self.cluster.partition_changes += 1;
+            self.cluster.partitions.insert(key.clone(), after.clone());
+        }
+    }
+
+    /// Records that retention has deleted the offsets `from..to` of a partition.
+    pub fn on_records_expired(&mut self, partition: &TopicPartition, from: i64, to: i64) {
+        let change = ClusterChange::Expired { partition, from, to };
+        for_each_subscriber!(self, |subscriber| subscriber.on_change(&change));
+    }
+}

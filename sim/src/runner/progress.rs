@@ -1,0 +1,192 @@
+//! Measures the progress of clients: finds those that made none, and the records that a group has skipped.
+//!
+//! A run in which a client fails at its start, or never gets a message through, has not tested what it was written for.
+//! It does not pass unless an expectation of the scenario allows zero progress. Clients that were never started, and
+//! consumers of empty topics, are exempt.
+
+use broker_core::event::TopicPartition;
+
+use super::ScenarioRunner;
+use super::capabilities::any_verb;
+use super::environment::ClusterProbe;
+use super::evaluate::{number, word};
+use super::stats::ClientStats;
+use crate::scenario::{Client, ClientKind, Expect, ExpectField, Scenario, Subject, Verb, Want};
+
+impl ScenarioRunner {
+    /// Describes the running consumers that have received nothing although records are available to them.
+    pub(super) fn consumers_without_progress(&self, probe: &impl ClusterProbe) -> Vec<String> {
+        let stalled = self.clients_that_must_progress().filter(|(client, stats)| {
+            matches!(client.kind, ClientKind::Consumer { .. }) && stats.received == 0 && stats.ended.is_none()
+        });
+        let describe = |client| Some(message(client, ExpectField::Received, &probe.unread_by(self, client)?));
+        stalled.filter_map(|(client, _)| describe(client)).collect()
+    }
+
+    /// Describes the clients that got nothing through because they failed, were refused, or lack their topic.
+    pub(super) fn clients_without_progress(&self) -> Vec<String> {
+        let mut messages = Vec::new();
+        for (client, stats) in self.clients_that_must_progress() {
+            let (progress, field) = match client.kind {
+                ClientKind::Consumer { .. } => (stats.received, ExpectField::Received),
+                // For a client that aborts every transaction, aborts are progress.
+                ClientKind::Transactional { abort_every: 1, .. } => (stats.aborted, ExpectField::Acked),
+                _ => (stats.acked, ExpectField::Acked),
+            };
+            // A killed client may not have had the time.
+            if progress > 0 || stats.killed {
+                continue;
+            }
+            let reason = match (&stats.ended, &client.kind) {
+                (Some(error), _) => Some(format!("it ended with an error: {}", error.trim_end_matches('.'))),
+                (None, ClientKind::Producer { topic, partition, .. }) if stats.sent > 0 => {
+                    let subject = if stats.sent == 1 { "its message was not" } else { "no message was" };
+                    Some(format!("{subject} acknowledged{}", self.write_failure(topic, *partition, stats)))
+                }
+                (None, ClientKind::Transactional { to, .. }) if stats.received + stats.failed > 0 => {
+                    Some(format!("no transaction was committed{}", self.write_failure(to, None, stats)))
+                }
+                (None, ClientKind::Transactional { from, .. }) if stats.started => {
+                    self.missing_input([(from, None)])
+                }
+                (None, ClientKind::Consumer { topics, partitions, .. }) if stats.started => {
+                    let assigned = partitions.iter().map(|(topic, partition)| (topic, Some(*partition)));
+                    self.missing_input(topics.iter().map(|topic| (topic, None)).chain(assigned))
+                }
+                _ => None,
+            };
+            messages.extend(reason.map(|reason| message(client, field, &reason)));
+        }
+        messages
+    }
+
+    /// Returns the producers and consumers for which no expectation allows zero progress.
+    fn clients_that_must_progress(&self) -> impl Iterator<Item = (&Client, &ClientStats)> {
+        let scenario = &self.scenario;
+        let is_exempt = |client: &Client| {
+            let allows = |expect: &Expect| allows_no_progress(expect, client);
+            matches!(client.kind, ClientKind::Hostile { .. } | ClientKind::Admin { .. })
+                || any_verb(&scenario.steps, &|verb| matches!(verb, Verb::Expect(expect) if allows(expect)))
+                || scenario.finally.expect.iter().any(allows)
+        };
+        let clients = scenario.clients.iter().filter(move |client| !is_exempt(client));
+        clients.filter_map(|client| Some((client, self.observer.stats(&client.name)?)))
+    }
+
+    /// Returns ": " and the reason why writes to a topic failed, or an empty string if it is unknown.
+    fn write_failure(&self, topic: &str, partition: Option<i32>, stats: &ClientStats) -> String {
+        match (self.missing_partition(topic, partition), stats.last_error) {
+            (Some(reason), _) => format!(": {reason}"),
+            // Kafka's error for a `send` that was still waiting for metadata when its producer was closed.
+            (None, Some("UNKNOWN_SERVER_ERROR")) if !stats.has_sent_batch => {
+                format!(": it received no metadata for {topic}")
+            }
+            (None, error) => error.map_or(String::new(), |error| format!(": {error}")),
+        }
+    }
+
+    /// Describes the problem if a topic, or the given partition of it, does not exist.
+    fn missing_partition(&self, topic: &str, partition: Option<i32>) -> Option<String> {
+        let count = self.observer.cluster.partitions.keys().filter(|(known, _)| known == topic).count();
+        match partition {
+            _ if count == 0 => Some(format!("topic {topic} does not exist")),
+            Some(index) if index as usize >= count => Some(format!("topic {topic} has no partition {index}")),
+            _ => None,
+        }
+    }
+
+    /// Describes the first input of a client if none of its inputs has ever existed.
+    fn missing_input<'a>(
+        &self,
+        inputs: impl IntoIterator<Item = (&'a String, Option<i32>)>,
+    ) -> Option<String> {
+        let never_existed = |(topic, partition): (&String, _)| {
+            self.missing_partition(topic, partition).filter(|_| !self.observer.judge.was_deleted(topic))
+        };
+        inputs.into_iter().map(never_existed).collect::<Option<Vec<String>>>()?.into_iter().next()
+    }
+
+    /// Counts the records below the offset `committed` that a group has not processed, including those that retention
+    /// has deleted. Records that were compacted, deleted on request, or aborted and hidden from the group do not count.
+    /// Returns `None` if the partition has no running leader.
+    pub fn missed_records(
+        &self,
+        probe: &impl ClusterProbe,
+        group: &str,
+        partition: &TopicPartition,
+        committed: i64,
+    ) -> Option<u64> {
+        let index = self.observer.place(&partition.topic, partition.partition);
+        let processed = self.observer.clients.processing.of_group(group).zip(index);
+        if processed.is_some_and(|(processed, index)| processed.has_all(index, committed)) {
+            return Some(0);
+        }
+        let is_missed = |offset: &i64| {
+            *offset < committed && !processed.is_some_and(|(processed, index)| processed.has(index, *offset))
+        };
+        let content = probe.log_content(self, &partition.topic, partition.partition)?;
+        let in_log =
+            content.offsets(reads_committed(&self.scenario, group)).into_iter().filter(is_missed).count();
+        let expired = processed.map_or(0, |(processed, index)| processed.expired(index, committed));
+        Some(expired + in_log as u64)
+    }
+}
+
+/// Returns whether all consumers of a group have `isolation.level=read_committed`.
+fn reads_committed(scenario: &Scenario, group: &str) -> bool {
+    scenario.clients.iter().all(|client| match &client.kind {
+        ClientKind::Consumer { group: Some(name), .. } if name == group => {
+            client.config.get("isolation.level").is_some_and(|level| level == "read_committed")
+        }
+        _ => true,
+    })
+}
+
+fn message(client: &Client, field: ExpectField, reason: &str) -> String {
+    let (name, field) = (&client.name, field.key());
+    format!(
+        "{name} made no progress: {reason}. If that is intended, expect it: {{ \"client\": \"{name}\", \"{field}\": 0 }}"
+    )
+}
+
+/// Returns whether an expectation is about a client or its group, and holds for one that makes no progress.
+fn allows_no_progress(expect: &Expect, client: &Client) -> bool {
+    let group = match &client.kind {
+        ClientKind::Consumer { group, .. } => group.as_deref(),
+        ClientKind::Transactional { group, .. } => Some(group.as_str()),
+        _ => None,
+    };
+    let allows = match &expect.on {
+        Subject::Client(name) if *name == client.name || client.processes().contains(name) => {
+            holds_for_idle_client
+        }
+        Subject::Group(name) if group == Some(name) => holds_for_idle_group,
+        _ => return false,
+    };
+    expect.fields.iter().any(|(field, matcher)| allows(*field, matcher))
+}
+
+fn holds_for_idle_client(field: ExpectField, matcher: &Want) -> bool {
+    match field {
+        ExpectField::Sent
+        | ExpectField::Acked
+        | ExpectField::Received
+        | ExpectField::Processed
+        | ExpectField::Committed => number(matcher, 0.0),
+        ExpectField::Failed | ExpectField::Indefinite | ExpectField::Aborted => !number(matcher, 0.0),
+        ExpectField::AckedRate | ExpectField::ReceivedRate => {
+            matches!(matcher, Want::Rate { at_least, .. } if at_least.is_none_or(|low| low <= 0.0))
+        }
+        ExpectField::LastError => !word(matcher, "none", "").1,
+        _ => false,
+    }
+}
+
+fn holds_for_idle_group(field: ExpectField, matcher: &Want) -> bool {
+    match field {
+        ExpectField::Members | ExpectField::Processed | ExpectField::Committed => number(matcher, 0.0),
+        ExpectField::Lag => !number(matcher, 0.0),
+        ExpectField::State => ["Empty", "Dead"].iter().any(|state| word(matcher, state, "").1),
+        _ => false,
+    }
+}

@@ -1,0 +1,350 @@
+//! The state of a run and the loop over its steps.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, Waker};
+
+use reports::{StepReport, Tone};
+use wire::drive::Nanos;
+use wire::sorted::{SortedMap, SortedSet};
+
+use super::chaos::Scheduled;
+use super::environment::{ConditionInputs, Environment};
+use super::export::Export;
+use super::handle::Handle;
+use super::observer::Observer;
+use super::script::{NoScript, Script};
+use super::{RunFailure, RunOptions};
+use crate::scenario::{Scenario, Step, Verb, Who};
+use crate::world::SimTime;
+use crate::world::chance::{Chance, derive};
+
+/// A step after all repetitions were expanded.
+#[derive(Clone, Debug)]
+struct PlannedStep {
+    /// `3` is step 3. `4.2 #3` is the third round of step 2 inside the `repeat` that is step 4.
+    label: String,
+    step: Step,
+    /// The aliases that the enclosing repetitions define for this round.
+    bindings: Vec<(String, Who)>,
+}
+
+/// Executes one scenario in an [`Environment`]: [`begin`](Self::begin), then [`step`](Self::step) until it returns
+/// `false`, then [`finish`](Self::finish).
+///
+/// The runner does not own its environment. A runner and a simulated world can be cloned between two steps, and the
+/// clones reach the same end.
+#[derive(Clone)]
+pub struct ScenarioRunner {
+    pub scenario: Arc<Scenario>,
+    pub observer: Observer,
+    /// The reports of the steps that were executed.
+    pub reports: Vec<StepReport>,
+    plan: Arc<Vec<PlannedStep>>,
+    next_step: usize,
+    /// The label of the current step.
+    label: String,
+    handle: Option<Arc<Handle>>,
+    ignore_failed_expectations: bool,
+    pub(super) seed: u64,
+    pub(super) rng: Chance,
+    /// The processes behind each name that `as`, `repeat` or a background command defined.
+    pub(super) aliases: SortedMap<String, Vec<String>>,
+    /// The time of the last step that changed the cluster.
+    pub(super) changed_at: SimTime,
+    /// The number of `command` steps so far, without those of chaos.
+    pub(super) commands: u32,
+    /// The steps that chaos executed.
+    pub(super) schedule: Vec<Scheduled>,
+    /// The breaches of chaos's `keep`. Each one is a bug in chaos or in the core.
+    pub(super) chaos_warnings: Vec<String>,
+    /// The number of `chaos` steps that have ended.
+    pub(super) chaos_count: u32,
+    /// Whether chaos generated the current step.
+    pub(super) in_chaos: bool,
+    /// A message for each client that unexpectedly made no progress.
+    pub(super) stalled_clients: Vec<String>,
+    pub(super) max_clock_skew: u64,
+    /// The ids of the nodes that have lost power or their disk.
+    pub(super) damaged: SortedSet<i32>,
+}
+
+impl ScenarioRunner {
+    /// Creates a runner for a scenario whose `swarm` was already drawn.
+    pub fn new(scenario: Arc<Scenario>, seed: u64) -> ScenarioRunner {
+        let mut plan = Vec::new();
+        expand_repeats(&scenario.steps, ("", ""), &[], &mut plan);
+        ScenarioRunner {
+            observer: Observer::new(&scenario),
+            scenario,
+            reports: Vec::new(),
+            plan: Arc::new(plan),
+            next_step: 0,
+            label: String::new(),
+            handle: None,
+            ignore_failed_expectations: false,
+            seed,
+            rng: derive(seed, "steps"),
+            aliases: SortedMap::new(),
+            changed_at: SimTime::ZERO,
+            commands: 0,
+            schedule: Vec::new(),
+            chaos_warnings: Vec::new(),
+            chaos_count: 0,
+            in_chaos: false,
+            stalled_clients: Vec::new(),
+            max_clock_skew: 0,
+            damaged: SortedSet::new(),
+        }
+    }
+
+    /// Creates a runner with the options that concern it and its observer. Those that concern the environment, the
+    /// scenario or the script are the caller's to apply.
+    pub fn with_options(scenario: Arc<Scenario>, options: &RunOptions) -> ScenarioRunner {
+        let mut runner = ScenarioRunner::new(scenario, options.seed);
+        runner.handle.clone_from(&options.handle);
+        runner.ignore_failed_expectations = options.ignore_failed_expectations;
+        runner.observer.keep_recordings(options.recordings.clone());
+        if options.history {
+            runner.observer.keep_history(Export::new(&runner.scenario, options.seed));
+        }
+        if options.film || options.frame_bytes {
+            runner.observer.camera.start(options.frame_bytes);
+        }
+        if options.skip_checkers {
+            runner.observer.judge.check_nothing();
+        }
+        runner
+    }
+
+    /// Appends a step to the plan, as the shell and scripts do while the run is in progress.
+    pub fn add_step(&mut self, step: Step) {
+        let label = step.index.to_string();
+        Arc::make_mut(&mut self.plan).push(PlannedStep { label, step, bindings: Vec::new() });
+    }
+
+    /// Returns the number of steps, with repetitions expanded.
+    pub fn step_count(&self) -> usize {
+        self.plan.len()
+    }
+
+    pub fn steps_executed(&self) -> usize {
+        self.next_step
+    }
+
+    /// Returns the largest error of a wall clock so far, in nanoseconds.
+    pub fn max_clock_skew(&self) -> u64 {
+        self.max_clock_skew
+    }
+
+    /// Returns the time of the last step that changed the cluster. Windows of expectations do not begin before it.
+    pub fn changed_at(&self) -> SimTime {
+        self.changed_at
+    }
+
+    /// Runs the whole scenario: the start, its steps, the steps of the script, and the end.
+    pub async fn run_to_end<E: Environment>(
+        &mut self,
+        env: &mut E,
+        script: &mut dyn Script<E::Probe>,
+    ) -> Result<(), RunFailure> {
+        script.before_run(self);
+        let result = self.run_phases(env, script).await;
+        script.after_run(self, env.probe());
+        result
+    }
+
+    /// Runs the whole scenario in an environment whose operations block the thread instead of suspending.
+    ///
+    /// # Panics
+    ///
+    /// Panics if a future of the environment is not ready when it is first polled.
+    pub fn run_blocking<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
+        match pin!(self.run_to_end(env, &mut NoScript)).poll(&mut Context::from_waker(Waker::noop())) {
+            Poll::Ready(result) => result,
+            Poll::Pending => panic!("a blocking environment never suspends"),
+        }
+    }
+
+    async fn run_phases<E: Environment>(
+        &mut self,
+        env: &mut E,
+        script: &mut dyn Script<E::Probe>,
+    ) -> Result<(), RunFailure> {
+        self.begin(env).await?;
+        loop {
+            match self.step(env).await {
+                Ok(true) => {}
+                Ok(false) if script.add_steps(self, env.probe()) => {}
+                Ok(false) => break,
+                Err(RunFailure::Expectation(_))
+                    if self.ignore_failed_expectations || script.tolerates_failure(self, env.probe()) => {}
+                Err(failure) => return Err(failure),
+            }
+        }
+        match self.finish(env).await {
+            Err(RunFailure::Expectation(_)) if self.ignore_failed_expectations => Ok(()),
+            result => result,
+        }
+    }
+
+    /// Executes the next step. Returns `false` if none is left.
+    pub async fn step<E: Environment>(&mut self, env: &mut E) -> Result<bool, RunFailure> {
+        let Some(PlannedStep { label, step, bindings }) = self.plan.get(self.next_step).cloned() else {
+            return Ok(false);
+        };
+        self.next_step += 1;
+        env.refresh(self, &ConditionInputs::metadata());
+        for (alias, target) in bindings {
+            let names = self.resolve(env.probe(), &target)?;
+            self.aliases.insert(alias, names);
+        }
+        self.label = label;
+        let mut report = self.begin_step(env.now(), &step);
+        let result = self.execute(env, &step, &mut report).await;
+        self.end_step(env.now(), &step, report, &result);
+        result.map(|()| true)
+    }
+
+    fn begin_step(&mut self, now: SimTime, step: &Step) -> StepReport {
+        if let Some(section) = &step.section {
+            self.observer.tell(now, "", section.clone(), Tone::Section);
+        }
+        if !matches!(step.verb, Verb::Expect(_)) {
+            self.observer.node_events.clear();
+        }
+        if !matches!(step.verb, Verb::Wait(_) | Verb::Expect(_) | Verb::Command(_)) {
+            self.changed_at = now;
+            self.observer.forget_warnings();
+        }
+        StepReport { note: step.note.clone(), section: step.section.clone(), ..empty_report(step) }
+    }
+
+    fn end_step(
+        &mut self,
+        now: SimTime,
+        step: &Step,
+        mut report: StepReport,
+        result: &Result<(), RunFailure>,
+    ) {
+        report.at_seconds = self.observer.seconds(now);
+        report.held = Some(result.is_ok());
+        if matches!(step.verb, Verb::Chaos(_)) {
+            self.changed_at = now;
+        }
+        match (result, &step.note) {
+            (Ok(()), Some(note)) if note_follows(&step.verb) => {
+                self.observer.tell(now, "", note.clone(), Tone::Note);
+            }
+            (Err(RunFailure::Expectation(reason)), _) => {
+                report.detail = reason.to_string();
+                let source = format!("step {}", self.label);
+                self.observer.tell(now, &source, format!("did not hold: {reason}"), Tone::Bad);
+            }
+            _ => {}
+        }
+        self.reports.push(report);
+    }
+
+    /// Returns a report for each step that the run did not reach.
+    pub(super) fn skipped_steps(&self) -> impl Iterator<Item = StepReport> {
+        self.plan[self.next_step..].iter().map(|planned| empty_report(&planned.step))
+    }
+
+    /// Adds the line of the current step to the timeline.
+    pub(super) fn log_step(&mut self, now: SimTime, step: &Step, text: String) {
+        if let Some(reel) = self.observer.camera.reel() {
+            reel.step(step.verb.kind());
+        }
+        let source = if self.in_chaos { "chaos".to_owned() } else { format!("step {}", self.label) };
+        self.observer.tell(now, &source, text, Tone::Step);
+        if let Some(note) = step.note.as_ref().filter(|_| !note_follows(&step.verb)) {
+            self.observer.tell(now, "", note.clone(), Tone::Note);
+        }
+    }
+
+    /// Lets `nanos` nanoseconds pass.
+    pub fn run_for<E: Environment>(&mut self, env: &mut E, nanos: u64) -> Result<(), RunFailure> {
+        self.run_until(env, nanos, |_, _| false).map(|_| ())
+    }
+
+    /// Lets time pass until `done`, which depends on events alone, returns true. Returns `false` after `timeout`
+    /// nanoseconds.
+    pub fn run_until<E: Environment>(
+        &mut self,
+        env: &mut E,
+        timeout: u64,
+        done: impl FnMut(&ScenarioRunner, &E::Probe) -> bool,
+    ) -> Result<bool, RunFailure> {
+        env.advance(self, env.now() + Nanos(timeout), &ConditionInputs::default(), done)
+    }
+
+    /// Publishes the run's progress to its [`Handle`], and fails if a stop was requested.
+    #[inline]
+    pub fn check_interrupt(&self, now: SimTime) -> Result<(), RunFailure> {
+        match &self.handle {
+            Some(handle) if handle.update(now.0) => Err(RunFailure::Interrupted),
+            _ => Ok(()),
+        }
+    }
+
+    /// Fails if the run has exceeded the scenario's `limit`. `clock` names the kind of time in the message.
+    #[inline]
+    pub fn check_time_limit(&self, now: SimTime, clock: &str) -> Result<(), RunFailure> {
+        if now.since(self.observer.origin).0 > self.scenario.limit.0 {
+            return Err(self.time_limit_exceeded(clock));
+        }
+        Ok(())
+    }
+
+    #[cold]
+    fn time_limit_exceeded(&self, clock: &str) -> RunFailure {
+        RunFailure::Liveness(format!("the run exceeded its limit of {} {clock}", self.scenario.limit))
+    }
+}
+
+fn empty_report(step: &Step) -> StepReport {
+    StepReport { index: step.index, verb: step.verb.kind(), line: step.line, ..StepReport::default() }
+}
+
+/// Returns whether a step's note explains its result, and so follows it in the timeline. Other notes announce an effect.
+fn note_follows(verb: &Verb) -> bool {
+    matches!(verb, Verb::Expect(_) | Verb::Command(_))
+}
+
+/// Appends the steps to `plan`, with each `repeat` expanded. `prefix` and `suffix` surround a step's index in its label.
+fn expand_repeats(
+    steps: &[Step],
+    (prefix, suffix): (&str, &str),
+    bindings: &[(String, Who)],
+    plan: &mut Vec<PlannedStep>,
+) {
+    for step in steps {
+        let inner_prefix = format!("{prefix}{}.", step.index);
+        let inner_suffix = |round: usize| format!("{suffix} #{round}");
+        match &step.verb {
+            Verb::Repeat(repeat) if repeat.each.is_empty() => {
+                for round in 1..=repeat.times {
+                    expand_repeats(
+                        &repeat.steps,
+                        (&inner_prefix, &inner_suffix(round as usize)),
+                        bindings,
+                        plan,
+                    );
+                }
+            }
+            Verb::Repeat(repeat) => {
+                for (round, target) in (1..).zip(&repeat.each) {
+                    let mut bindings = bindings.to_vec();
+                    bindings.push((repeat.name.clone().unwrap_or_default(), target.clone()));
+                    expand_repeats(&repeat.steps, (&inner_prefix, &inner_suffix(round)), &bindings, plan);
+                }
+            }
+            _ => plan.push(PlannedStep {
+                label: format!("{prefix}{}{suffix}", step.index),
+                step: step.clone(),
+                bindings: bindings.to_vec(),
+            }),
+        }
+    }
+}

@@ -1,0 +1,333 @@
+//! The simulated [`Environment`]: virtual time, simulated links and disks, and direct access to the state of nodes.
+
+use std::sync::Arc;
+
+use broker_core::coordinator::TRANSACTION_TOPIC;
+use broker_core::node::NodeState;
+use bytes::Bytes;
+use wire::drive::Nanos;
+
+use super::capabilities::{Capabilities, Capability, Unsupported};
+use super::environment::{
+    ClusterProbe, ConditionInputs, Environment, EnvironmentError, Links, NetworkChange, ProcessAction,
+    TimeDependence,
+};
+use super::evaluate::View;
+use super::logs::Content;
+use super::topic_maker::TopicMaker;
+use super::view::Look;
+use super::{RunFailure, ScenarioRunner, build, liveness};
+use crate::checkers::transactions::Hanging;
+use crate::scenario::{Client, Duration, LAB, Scenario};
+use crate::world::{Between, LinkSpec, Make, ProcId, ProcSpec, ProcState, SimTime, Stage, WorkCost, World};
+
+/// The interval at which conditions are evaluated even without an event, in nanoseconds.
+const POLL_INTERVAL: u64 = 10_000_000;
+
+impl Capabilities for Stage {
+    fn supports(&self, _: Capability) -> Result<(), Unsupported> {
+        Ok(())
+    }
+}
+
+impl Environment for Stage {
+    type Probe = World;
+
+    const STARTUP_TIMEOUT: Duration = Duration(60_000_000_000);
+    const EXPECTATION_GRACE: Option<Duration> = None;
+
+    #[inline]
+    fn probe(&self) -> &World {
+        self.world()
+    }
+
+    fn advance(
+        &mut self,
+        runner: &mut ScenarioRunner,
+        deadline: SimTime,
+        inputs: &ConditionInputs,
+        done: impl FnMut(&ScenarioRunner, &World) -> bool,
+    ) -> Result<bool, RunFailure> {
+        advance(runner, self, deadline, inputs.time, done)
+    }
+
+    fn deliver_events(&mut self, runner: &mut ScenarioRunner) {
+        runner.observer.observe(self.world_mut());
+    }
+
+    fn add_process(&mut self, spec: ProcSpec) -> ProcId {
+        self.world_mut().add_proc(spec)
+    }
+
+    fn set_factory(&mut self, proc: ProcId, factory: Make) {
+        self.world_mut().set_make(proc, factory);
+    }
+
+    async fn control(&mut self, proc: ProcId, action: ProcessAction) -> Result<(), EnvironmentError> {
+        match action {
+            ProcessAction::Start => self.start(proc).await?,
+            ProcessAction::Kill => self.kill(proc).await?,
+            ProcessAction::Stop => self.stop(proc).await?,
+            ProcessAction::Pause => self.pause(proc).await?,
+            ProcessAction::Resume => self.resume(proc).await?,
+            ProcessAction::PowerOff(unsynced) => self.power_off(self.world().host_of(proc), unsynced).await?,
+        }
+        Ok(())
+    }
+
+    fn write_stdin(&mut self, proc: ProcId, bytes: Bytes) -> Result<(), EnvironmentError> {
+        Ok(self.world_mut().stdin(proc, bytes)?)
+    }
+
+    fn close_stdin(&mut self, proc: ProcId) -> Result<(), EnvironmentError> {
+        Ok(self.world_mut().close_stdin(proc)?)
+    }
+
+    fn change_network(&mut self, change: NetworkChange<'_>) -> Result<(), Unsupported> {
+        let world = self.world_mut();
+        match change {
+            NetworkChange::Cut { links: Links { a, b, direction }, reset } => {
+                world.cut(a, b, direction, reset)
+            }
+            NetworkChange::Jam(Links { a, b, direction }) => world.jam(a, b, direction),
+            NetworkChange::ResetConnections(Links { a, b, .. }) => world.break_connections(a, b),
+            NetworkChange::Heal(Links { a, b, direction }) => world.heal(a, b, direction),
+            NetworkChange::HealAllCuts => world.heal_cuts(),
+            NetworkChange::Configure { links: Links { a, b, direction }, settings, defaults } => {
+                let defaults = build::link_spec(defaults, LinkSpec::default());
+                world.set_link(
+                    a,
+                    b,
+                    direction,
+                    settings.map(|settings| build::link_spec(settings, defaults)),
+                );
+            }
+            NetworkChange::NameResolution { at, of, resolves } => world.set_resolved(at, of, resolves),
+        }
+        Ok(())
+    }
+
+    fn heal_everything(&mut self) {
+        self.world_mut().heal_everything();
+    }
+
+    async fn create_topics(
+        &mut self,
+        runner: &mut ScenarioRunner,
+        deadline: SimTime,
+    ) -> Result<(), RunFailure> {
+        let broker = build::bootstrap(&runner.scenario).swap_remove(0);
+        let maker = TopicMaker::new(&runner.scenario.topics, broker);
+        let proc = self.add_process(ProcSpec {
+            name: "topic-maker".to_owned(),
+            host: LAB.to_owned(),
+            start: Between::exactly(Nanos::ZERO),
+            cost: WorkCost::NONE,
+            make: Make::Machine(Arc::new(move |_| Box::new(maker.clone()))),
+        });
+        self.start(proc).await.map_err(|error| RunFailure::in_verb("start", error))?;
+        let result = |world: &World| world.machine::<TopicMaker>(proc).and_then(|maker| maker.done.clone());
+        advance(runner, self, deadline, TimeDependence::None, |_, world| result(world).is_some())?;
+        let timeout =
+            || RunFailure::liveness("the declared topics were not created within 60 s of the start");
+        result(self.world()).ok_or_else(timeout)?.map_err(RunFailure::liveness)?;
+        self.kill(proc).await.map_err(|error| RunFailure::in_verb("kill", error))
+    }
+
+    fn check_invariants(&mut self) -> Result<(), RunFailure> {
+        Ok(self.world_mut().check_nodes()?)
+    }
+
+    fn simulator(&mut self) -> Option<&mut Stage> {
+        Some(self)
+    }
+}
+
+/// The main loop of a simulated run: see [`Environment::advance`].
+fn advance(
+    runner: &mut ScenarioRunner,
+    stage: &mut Stage,
+    deadline: SimTime,
+    dependence: TimeDependence,
+    mut done: impl FnMut(&ScenarioRunner, &World) -> bool,
+) -> Result<bool, RunFailure> {
+    runner.observer.observe(stage.world_mut());
+    if done(runner, stage.world()) {
+        return Ok(true);
+    }
+    let mut last_interval = stage.world().now().0 / POLL_INTERVAL;
+    loop {
+        let next_event = stage.world().next_at().filter(|next| *next <= deadline);
+        let timed_change = next_timed_change(dependence, runner, stage.world().now());
+        if let Some(at) = timed_change.filter(|at| *at < next_event.unwrap_or(deadline)) {
+            stage.run_until(at)?;
+            runner.observer.observe(stage.world_mut());
+            if done(runner, stage.world()) {
+                return Ok(true);
+            }
+            continue;
+        }
+        if next_event.is_none() {
+            break;
+        }
+        let limit = timed_change.map_or(deadline, |at| at.min(deadline));
+        let poll_at = next_poll(runner, stage.world().now());
+        let had_events = loop {
+            stage.run_quietly(limit, poll_at)?;
+            let had_events = runner.observer.observe(stage.world_mut());
+            // Fast path: `poll_at` stays valid unless consumers process records or a config change is propagating.
+            let is_busy = runner.observer.clients.processing.due().is_some()
+                || runner.observer.judge.is_asking_around();
+            if is_busy || timed_change.is_some() || stage.world().must_look(limit, poll_at) {
+                break had_events;
+            }
+            if done(runner, stage.world()) {
+                return Ok(true);
+            }
+        };
+        let now = stage.world().now();
+        let interval = now.0 / POLL_INTERVAL;
+        if (had_events || interval != last_interval) && done(runner, stage.world()) {
+            return Ok(true);
+        }
+        if interval != last_interval {
+            runner.check_interrupt(now)?;
+        }
+        last_interval = interval;
+        runner.check_time_limit(now, "virtual time")?;
+    }
+    stage.run_until(deadline)?;
+    runner.observer.observe(stage.world_mut());
+    Ok(done(runner, stage.world()))
+}
+
+/// Returns the first instant after `now` at which a condition can change without an event.
+fn next_timed_change(dependence: TimeDependence, runner: &ScenarioRunner, now: SimTime) -> Option<SimTime> {
+    match dependence {
+        TimeDependence::None => None,
+        TimeDependence::Processing => {
+            runner.observer.clients.processing.due().filter(|due| *due > now.0).map(SimTime)
+        }
+        TimeDependence::Window => Some(next_interval(now)),
+    }
+}
+
+/// Returns the time from which the world must return after each step even without an event: the next poll interval, the
+/// end of a record's processing, or the run's time limit. It is `now` while a config change is propagating.
+fn next_poll(runner: &ScenarioRunner, now: SimTime) -> SimTime {
+    if runner.observer.judge.is_asking_around() {
+        return now;
+    }
+    let processed = runner.observer.clients.processing.due().map_or(SimTime::END, SimTime);
+    let over_limit = runner.observer.origin.0.saturating_add(runner.scenario.limit.0).saturating_add(1);
+    next_interval(now).min(processed).min(SimTime(over_limit))
+}
+
+fn next_interval(now: SimTime) -> SimTime {
+    SimTime((now.0 / POLL_INTERVAL + 1) * POLL_INTERVAL)
+}
+
+impl ClusterProbe for World {
+    #[inline]
+    fn now(&self) -> SimTime {
+        World::now(self)
+    }
+
+    fn process(&self, name: &str) -> Option<ProcId> {
+        self.proc(name)
+    }
+
+    #[inline]
+    fn process_state(&self, proc: ProcId) -> ProcState {
+        self.state(proc)
+    }
+
+    fn exit_code(&self, proc: ProcId) -> Option<i32> {
+        World::exit_code(self, proc)
+    }
+
+    fn host(&self, name: &str) -> Option<u32> {
+        World::host(self, name)
+    }
+
+    fn hosts(&self) -> impl Iterator<Item = u32> {
+        World::hosts(self)
+    }
+
+    fn read_file(&self, node: &str, path: &str) -> Option<Vec<u8>> {
+        self.file(self.host(node)?, path)
+    }
+
+    fn active_controller(&self, scenario: &Scenario) -> Option<String> {
+        let is_active = |name: &str| Some(self.node(self.proc(name)?)?.controller()?.is_active());
+        let mut nodes = scenario.cluster.nodes.iter();
+        nodes
+            .find(|node| node.controller && is_active(&node.name) == Some(true))
+            .map(|node| node.name.clone())
+    }
+
+    fn brokers_ready(&self, scenario: &Scenario) -> bool {
+        scenario.cluster.nodes.iter().filter(|node| node.broker).all(|broker| {
+            let node = self.proc(&broker.name).and_then(|proc| self.node(proc));
+            node.is_some_and(|node| node.state() == NodeState::Running)
+        })
+    }
+
+    fn has_offline_log_dir(&self, proc: ProcId) -> bool {
+        self.node(proc).is_some_and(|node| node.has_offline_log_dir())
+    }
+
+    fn view<'a>(&'a self, runner: &'a ScenarioRunner) -> impl View + 'a {
+        sim_view(self, runner)
+    }
+
+    fn has_running_leader(&self, runner: &ScenarioRunner, topic: &str, partition: i32) -> bool {
+        sim_view(self, runner).leader_log(topic, partition).is_some()
+    }
+
+    fn log_content(&self, runner: &ScenarioRunner, topic: &str, partition: i32) -> Option<Content> {
+        sim_view(self, runner).content(topic, partition)
+    }
+
+    fn has_open_transaction(&self, runner: &ScenarioRunner, topic: &str, partition: i32) -> bool {
+        sim_view(self, runner).open_transactions(topic, partition) == Some(true)
+    }
+
+    fn hanging_transactions(&self, runner: &ScenarioRunner) -> Hanging {
+        let mut hanging = Hanging::default();
+        let partitions = &runner.observer.cluster.partitions;
+        let count = partitions.keys().filter(|(topic, _)| topic == TRANSACTION_TOPIC).count() as i32;
+        let nodes = runner.scenario.cluster.nodes.iter().filter_map(|node| self.node(self.proc(&node.name)?));
+        let coordinators: Vec<_> = nodes.filter_map(|node| node.transactions()).collect();
+        if (0..count).any(|partition| !coordinators.iter().any(|c| c.coordinates(partition))) {
+            return hanging;
+        }
+        coordinators.iter().flat_map(|c| c.unfinished()).for_each(|producer| hanging.unfinished(producer));
+        for (topic, partition) in partitions.keys().filter(|(topic, _)| !topic.starts_with("__")) {
+            for (first_offset, producer) in sim_view(self, runner).open_since(topic, *partition) {
+                hanging.open((topic.clone(), *partition), producer, first_offset);
+            }
+        }
+        hanging
+    }
+
+    fn consumers_caught_up(&self, runner: &ScenarioRunner) -> bool {
+        liveness::is_all_read(runner, self)
+    }
+
+    fn unread_by(&self, runner: &ScenarioRunner, consumer: &Client) -> Option<String> {
+        liveness::unread_by(&sim_view(self, runner), consumer)
+    }
+
+    fn pending(&self, runner: &ScenarioRunner) -> Vec<String> {
+        liveness::pending(runner, self)
+    }
+
+    fn is_only_damaged(&self, runner: &ScenarioRunner) -> bool {
+        runner.is_damaged_only(self)
+    }
+}
+
+fn sim_view<'a>(world: &'a World, runner: &'a ScenarioRunner) -> Look<'a> {
+    Look { player: runner, world }
+}

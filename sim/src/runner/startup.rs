@@ -1,0 +1,142 @@
+//! The phase before the first step: nodes start, topics are created, clients start.
+
+use reports::Tone;
+use wire::drive::Nanos;
+
+use super::environment::{ClusterProbe, ConditionInputs, Environment, ProcessAction};
+use super::{RunFailure, ScenarioRunner, build, capabilities};
+use crate::scenario::Client;
+use crate::world::{ProcId, ProcSpec, ProcState};
+
+/// The first line of the timeline describes each topic up to this many, and counts them above it.
+const MAX_TOPICS_NAMED: usize = 8;
+
+impl ScenarioRunner {
+    /// Starts the nodes, creates the topics, waits for their full ISR, and starts the clients.
+    pub async fn begin<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
+        let scenario = self.scenario.clone();
+        capabilities::check(&scenario, env).map_err(RunFailure::expectation)?;
+        for node in &scenario.cluster.nodes {
+            let proc = env.probe().process(&node.name).expect("an environment has a process for each node");
+            self.observer.node(proc, &node.name, node.id);
+            // An environment may have to start its nodes in order to allocate their ports.
+            if env.probe().process_state(proc) == ProcState::Down {
+                start(env, proc).await?;
+            }
+        }
+        self.await_cluster(env).await?;
+
+        let origin = env.now();
+        self.observer.begin(origin);
+        if let (Some(reel), Some(stage)) = (self.observer.camera.reel(), env.simulator()) {
+            stage.world_mut().start_tape(reel.keeps_bytes);
+        }
+        self.update_features(env);
+        self.changed_at = origin;
+        let summary = self.cluster_summary();
+        self.observer.tell(origin, "cluster", summary, Tone::Plain);
+        for client in &scenario.clients {
+            for process in client.processes() {
+                let proc = self.prepare_client(env, client, &process);
+                if !client.later {
+                    start(env, proc).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits for the brokers, creates the declared topics and waits for their full ISR.
+    async fn await_cluster<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
+        let (deadline, inputs) = (env.now() + Nanos(E::STARTUP_TIMEOUT.0), ConditionInputs::metadata());
+        let timeout = |problem: &str| {
+            let seconds = E::STARTUP_TIMEOUT.0 / 1_000_000_000;
+            Err(RunFailure::Liveness(format!("{problem} within {seconds} s of the start")))
+        };
+        let ready = env.advance(self, deadline, &inputs, |runner, probe| {
+            probe.brokers_ready(&runner.scenario) || probe.startup_failure().is_some()
+        })?;
+        if let Some(failure) = env.probe().startup_failure() {
+            return Err(failure);
+        }
+        if !ready {
+            return timeout("not all brokers were unfenced");
+        }
+        if self.scenario.topics.is_empty() {
+            return Ok(());
+        }
+        env.create_topics(self, deadline).await?;
+        if !env.advance(self, deadline, &inputs, |runner, _| runner.topics_have_full_isr())? {
+            return timeout("the declared topics did not have their full ISR");
+        }
+        Ok(())
+    }
+
+    fn topics_have_full_isr(&self) -> bool {
+        self.scenario.topics.iter().all(|topic| {
+            let keys = (topic.name.clone(), 0)..(topic.name.clone(), topic.partitions);
+            let mut states = self.observer.cluster.partitions.range(keys);
+            states.len() == topic.partitions as usize
+                && states.all(|(_, state)| state.isr.len() == state.replicas.len() && state.leader >= 0)
+        })
+    }
+
+    /// Passes the cluster's feature levels to the checkers, since guarantees depend on them. Only simulated nodes expose
+    /// their metadata image.
+    pub(super) fn update_features<E: Environment>(&mut self, env: &mut E) {
+        let Some(world) = env.simulator().map(|stage| stage.world()) else { return };
+        let nodes = self.scenario.cluster.nodes.iter();
+        let images = nodes.filter_map(|node| Some(world.node(world.proc(&node.name)?)?.image()));
+        if let Some(newest) = images.max_by_key(|image| image.offset) {
+            self.observer.features(newest);
+        }
+    }
+
+    fn cluster_summary(&self) -> String {
+        let cluster = &self.scenario.cluster;
+        let count = |n: usize, noun: &str| format!("{n} {noun}{}", if n == 1 { "" } else { "s" });
+        let mut text = format!(
+            "{}, {}",
+            count(cluster.brokers().len(), "broker"),
+            count(cluster.controllers().len(), "controller")
+        );
+        let topics = &self.scenario.topics;
+        if topics.len() > MAX_TOPICS_NAMED {
+            let partitions: usize = topics.iter().map(|topic| topic.partitions as usize).sum();
+            return format!("{text}; {} topics with {partitions} partitions", topics.len());
+        }
+        for topic in topics {
+            text.push_str(&format!(
+                "; {}: {}, replication factor {}",
+                topic.name,
+                count(topic.partitions as usize, "partition"),
+                topic.replication_factor
+            ));
+        }
+        text
+    }
+
+    /// Prepares the next incarnation of a client's process, which continues with the next message and transaction.
+    pub(super) fn prepare_client<E: Environment>(
+        &mut self,
+        env: &mut E,
+        client: &Client,
+        process: &str,
+    ) -> ProcId {
+        let first = (self.observer.made(process), self.observer.transactions(process));
+        let factory = build::client_make(&self.scenario, client, process, first);
+        let proc = match env.probe().process(process) {
+            Some(proc) => {
+                env.set_factory(proc, factory);
+                proc
+            }
+            None => env.add_process(ProcSpec::of_client(process, process, factory)),
+        };
+        self.observer.client(proc, process, client);
+        proc
+    }
+}
+
+pub(super) async fn start<E: Environment>(env: &mut E, proc: ProcId) -> Result<(), RunFailure> {
+    env.control(proc, ProcessAction::Start).await.map_err(|error| RunFailure::in_verb("start", error))
+}

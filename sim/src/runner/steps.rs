@@ -1,0 +1,217 @@
+//! Dispatches each verb, and implements those that act on processes.
+
+use reports::StepReport;
+
+use super::capabilities::Capability;
+use super::environment::{ClusterProbe, Environment, ProcessAction};
+use super::target::process_named;
+use super::{RunFailure, ScenarioRunner, build, chaos, startup};
+use crate::scenario::{Duration, Step, Verb, Who};
+use crate::world::{ProcId, ProcState, Stage};
+
+/// The time that a process gets to exit after SIGTERM, in nanoseconds. A controlled shutdown gives up after five minutes,
+/// and a producer's `close` after its delivery timeout.
+const STOP_TIMEOUT: u64 = 600_000_000_000;
+/// The longest wait for a JVM to launch a node, in nanoseconds. Without its controllers a broker never listens.
+const LAUNCH_TIMEOUT: u64 = 180_000_000_000;
+
+impl ScenarioRunner {
+    pub(super) async fn execute<E: Environment>(
+        &mut self,
+        env: &mut E,
+        step: &Step,
+        report: &mut StepReport,
+    ) -> Result<(), RunFailure> {
+        match &step.verb {
+            Verb::Wait(range) => {
+                let span = self.rng.between(build::between(*range));
+                self.log_step(env.now(), step, format!("wait {}", Duration(span.0)));
+                return self.run_for(env, span.0);
+            }
+            Verb::Expect(expect) => return self.expect(env, step, expect, report),
+            Verb::Command(command) => return self.command(env, step, command, report).await,
+            Verb::Chaos(config) => {
+                // Boxed, because chaos executes its faults through this function.
+                return Box::pin(chaos::play(self, simulator(env, Capability::Chaos)?, step, config)).await;
+            }
+            // The plan contains its steps, expanded.
+            Verb::Repeat(_) => return Ok(()),
+            Verb::Type(typed) => self.type_into(env, step, typed)?,
+            Verb::Start(targets) => self.start(env, step, targets, report).await?,
+            Verb::Kill(targets) => self.signal(env, step, targets, ProcessAction::Kill, report).await?,
+            Verb::Pause(targets) => self.signal(env, step, targets, ProcessAction::Pause, report).await?,
+            Verb::Resume(targets) => self.signal(env, step, targets, ProcessAction::Resume, report).await?,
+            Verb::Stop(targets, wait) => {
+                let names = self.resolve_step(env.probe(), step, "stop", targets, report)?;
+                let procs = self.control_each(env, step, &names, ProcessAction::Stop).await?;
+                if *wait && !self.await_exit(env, &procs)? {
+                    let names = names.join(", ");
+                    return Err(RunFailure::Liveness(format!("{names} did not stop within 10 minutes")));
+                }
+            }
+            Verb::PowerOff(targets, unsynced) => {
+                let names = self.resolve_step(env.probe(), step, "power off", targets, report)?;
+                self.record_data_loss(env, step, &names)?;
+                self.control_each(env, step, &names, ProcessAction::PowerOff(*unsynced)).await?;
+            }
+            Verb::Cut(cut) => self.cut(env, step, cut)?,
+            Verb::Reset(cut) => self.reset_connections(env, step, cut)?,
+            Verb::Heal(heal) => self.heal(env, step, heal)?,
+            Verb::Link(link) => self.configure_links(env, step, link)?,
+            Verb::Names(fault) => self.change_name_resolution(env, step, fault)?,
+            Verb::Wipe(node) => self.wipe_disk(disks(env)?, step, node, report)?,
+            Verb::Snapshot(snapshot) => self.snapshot_disk(disks(env)?, step, snapshot, report)?,
+            Verb::Restore(restore) => self.restore_disk(disks(env)?, step, restore, report)?,
+            Verb::Disk(fault) => self.disk_fault(disks(env)?, step, fault, report)?,
+            Verb::Clock(clock) => {
+                self.change_clock(simulator(env, Capability::ClockFaults)?, step, clock, report)?;
+            }
+        }
+        env.deliver_events(self);
+        if step.covered && !self.in_chaos {
+            self.observer.judge.covered(false);
+        }
+        Ok(())
+    }
+
+    /// Resolves the targets of a step, logs the step as `action` on them, and defines the alias of its `as`.
+    pub(super) fn resolve_step(
+        &mut self,
+        probe: &impl ClusterProbe,
+        step: &Step,
+        action: &str,
+        targets: &[Who],
+        report: &mut StepReport,
+    ) -> Result<Vec<String>, RunFailure> {
+        let mut names = Vec::new();
+        for target in targets {
+            names.extend(self.resolve(probe, target)?);
+        }
+        report.detail = names.join(", ");
+        let literal = targets.iter().all(|target| matches!(target, Who::Name(name) if names.contains(name)));
+        let text = if literal {
+            format!("{action} {}", report.detail)
+        } else {
+            format!("{action} {} = {}", super::target::join(targets), report.detail)
+        };
+        self.log_step(probe.now(), step, text);
+        if let Some(alias) = &step.keep_as {
+            self.aliases.insert(alias.clone(), names.clone());
+        }
+        Ok(names)
+    }
+
+    async fn start<E: Environment>(
+        &mut self,
+        env: &mut E,
+        step: &Step,
+        targets: &[Who],
+        report: &mut StepReport,
+    ) -> Result<(), RunFailure> {
+        let scenario = self.scenario.clone();
+        let mut started = Vec::new();
+        for name in self.resolve_step(env.probe(), step, "start", targets, report)? {
+            let alive = env.probe().process(&name).is_some_and(|proc| env.probe().is_alive(proc));
+            let client = scenario.clients.iter().find(|client| client.processes().contains(&name));
+            if let Some(client) = client.filter(|_| !alive) {
+                self.prepare_client(env, client, &name);
+            }
+            let proc = process_named(env.probe(), &name)?;
+            startup::start(env, proc).await?;
+            started.push(proc);
+        }
+        self.await_launch(env, &started)
+    }
+
+    /// Waits while processes are launching, so that the timeouts of later steps measure the cluster and not a JVM.
+    pub(super) fn await_launch<E: Environment>(
+        &mut self,
+        env: &mut E,
+        procs: &[ProcId],
+    ) -> Result<(), RunFailure> {
+        let launched = |probe: &E::Probe| !procs.iter().any(|proc| probe.is_launching(*proc));
+        if !launched(env.probe()) {
+            self.run_until(env, LAUNCH_TIMEOUT, |_, probe| launched(probe))?;
+        }
+        Ok(())
+    }
+
+    async fn signal<E: Environment>(
+        &mut self,
+        env: &mut E,
+        step: &Step,
+        targets: &[Who],
+        action: ProcessAction,
+        report: &mut StepReport,
+    ) -> Result<(), RunFailure> {
+        let names = self.resolve_step(env.probe(), step, step.verb.word(), targets, report)?;
+        self.control_each(env, step, &names, action).await.map(|_| ())
+    }
+
+    /// Applies an action to each named process that has not failed, and returns those processes.
+    async fn control_each<E: Environment>(
+        &mut self,
+        env: &mut E,
+        step: &Step,
+        names: &[String],
+        action: ProcessAction,
+    ) -> Result<Vec<ProcId>, RunFailure> {
+        let mut procs = Vec::new();
+        for name in names {
+            let proc = process_named(env.probe(), name)?;
+            if !self.has_failed(name, env.probe().process_state(proc)) {
+                let result = env.control(proc, action).await;
+                result.map_err(|error| RunFailure::in_verb(step.verb.word(), error))?;
+                procs.push(proc);
+            }
+        }
+        Ok(procs)
+    }
+
+    /// Returns whether a process has ended with an error of its own. The timeline shows that, and a later step that
+    /// would have ended or paused the process has no effect.
+    fn has_failed(&self, name: &str, state: ProcState) -> bool {
+        match state {
+            ProcState::Halted => true,
+            ProcState::Down => self.observer.stats(name).is_some_and(|stats| stats.ended.is_some()),
+            _ => false,
+        }
+    }
+
+    /// Waits until the processes have ended. Returns `false` after [`STOP_TIMEOUT`].
+    pub(super) fn await_exit<E: Environment>(
+        &mut self,
+        env: &mut E,
+        procs: &[ProcId],
+    ) -> Result<bool, RunFailure> {
+        self.run_until(env, STOP_TIMEOUT, |_, probe| !procs.iter().any(|proc| probe.is_alive(*proc)))
+    }
+
+    /// Records that a step is about to destroy data on these nodes. If the step is `covered` and enough other nodes have
+    /// the data, the loss exempts no finding. Chaos decides that for its own steps.
+    pub(super) fn record_data_loss<E: Environment>(
+        &mut self,
+        env: &mut E,
+        step: &Step,
+        names: &[String],
+    ) -> Result<(), RunFailure> {
+        let nodes = self.scenario.cluster.nodes.iter();
+        let ids = nodes.filter(|node| names.contains(&node.name)).map(|node| node.id).collect();
+        if step.covered && !self.in_chaos {
+            let covered = chaos::keep::covers(self, simulator(env, Capability::CoveredLoss)?.world(), &ids);
+            self.observer.judge.covered(covered);
+        }
+        self.damaged.extend(ids);
+        Ok(())
+    }
+}
+
+fn disks<E: Environment>(env: &mut E) -> Result<&mut Stage, RunFailure> {
+    simulator(env, Capability::DiskFaults)
+}
+
+/// Returns the simulator for a capability that only it has. Steps that were added during the run are checked here.
+fn simulator<E: Environment>(env: &mut E, capability: Capability) -> Result<&mut Stage, RunFailure> {
+    env.supports(capability).map_err(RunFailure::expectation)?;
+    Ok(env.simulator().expect("only the simulator supports this capability"))
+}

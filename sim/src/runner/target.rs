@@ -1,0 +1,135 @@
+//! Resolves the targets of steps: names, aliases, and roles such as the leader of a partition.
+
+use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC, partition_for};
+use broker_core::event::PartitionState;
+
+use super::environment::ClusterProbe;
+use super::{ScenarioRunner, build};
+use crate::scenario::{Client, Who};
+use crate::world::ProcId;
+
+/// The reason why a target selects no process at the moment.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum TargetError {
+    #[error("there is no node with the id {0}")]
+    UnknownNodeId(i32),
+    #[error("{0} is not a node")]
+    NotANode(String),
+    #[error("{0} has not started yet")]
+    NotStarted(String),
+    #[error("there is no partition {0}-{1}")]
+    UnknownPartition(String, i32),
+    #[error("{0}-{1} has no leader")]
+    NoLeader(String, i32),
+    #[error("{0}-{1} has no follower")]
+    NoFollower(String, i32),
+    #[error("{id} has no coordinator: there is no {topic} yet")]
+    NoCoordinatorTopic { id: String, topic: &'static str },
+    #[error("{id} has no coordinator: its partition of {topic} has no leader")]
+    NoCoordinator { id: String, topic: &'static str },
+    #[error("there is no active controller")]
+    NoActiveController,
+}
+
+impl ScenarioRunner {
+    /// Returns the names of the processes that a target selects now.
+    pub fn resolve(&self, probe: &impl ClusterProbe, target: &Who) -> Result<Vec<String>, TargetError> {
+        let name = match target {
+            Who::Name(name) => return self.resolve_name(name),
+            Who::LeaderOf(topic, partition) => match self.partition_state(topic, *partition)?.leader {
+                ..0 => return Err(TargetError::NoLeader(topic.clone(), *partition)),
+                leader => self.broker_name(leader)?,
+            },
+            Who::FollowerOf(topic, partition) => {
+                let state = self.partition_state(topic, *partition)?;
+                let follower = state.replicas.iter().find(|replica| **replica != state.leader);
+                self.broker_name(
+                    *follower.ok_or_else(|| TargetError::NoFollower(topic.clone(), *partition))?,
+                )?
+            }
+            Who::CoordinatorOf(id) => self.coordinator_name(id)?,
+            Who::ActiveController => {
+                probe.active_controller(&self.scenario).ok_or(TargetError::NoActiveController)?
+            }
+        };
+        Ok(vec![name])
+    }
+
+    /// Returns the ids of the nodes that a target selects now. `none` is -1, as in Kafka's metadata.
+    pub fn resolve_node_ids(&self, probe: &impl ClusterProbe, target: &Who) -> Result<Vec<i32>, TargetError> {
+        if let Who::Name(name) = target {
+            if name == "none" {
+                return Ok(vec![-1]);
+            }
+            if let Ok(id) = name.parse() {
+                return Ok(vec![id]);
+            }
+        }
+        let id = |name: String| {
+            let node = self.scenario.cluster.nodes.iter().find(|node| node.name == name);
+            node.map(|node| node.id).ok_or(TargetError::NotANode(name))
+        };
+        self.resolve(probe, target)?.into_iter().map(id).collect()
+    }
+
+    fn resolve_name(&self, name: &str) -> Result<Vec<String>, TargetError> {
+        let mut nodes = self.scenario.cluster.nodes.iter();
+        match name {
+            "brokers" => return Ok(nodes.filter(|n| n.broker).map(|n| n.name.clone()).collect()),
+            "controllers" => return Ok(nodes.filter(|n| n.controller).map(|n| n.name.clone()).collect()),
+            _ => {}
+        }
+        if let Some(names) = self.aliases.get(name) {
+            return Ok(names.clone());
+        }
+        if let Some(client) = self.scenario.clients.iter().find(|client| client.name == name) {
+            return Ok(client.processes());
+        }
+        let Ok(id) = name.parse() else { return Ok(vec![name.to_owned()]) };
+        let node = nodes.find(|node| node.id == id).ok_or(TargetError::UnknownNodeId(id))?;
+        Ok(vec![node.name.clone()])
+    }
+
+    fn broker_name(&self, id: i32) -> Result<String, TargetError> {
+        let broker = self.scenario.cluster.nodes.iter().find(|node| node.id == id && node.broker);
+        broker.map(|node| node.name.clone()).ok_or(TargetError::UnknownNodeId(id))
+    }
+
+    /// Returns the coordinator of a group or of a transactional id.
+    fn coordinator_name(&self, id: &str) -> Result<String, TargetError> {
+        let topic = if self.is_transactional_id(id) { TRANSACTION_TOPIC } else { GROUP_TOPIC };
+        let count = self.observer.cluster.partitions.keys().filter(|(known, _)| known == topic).count();
+        if count == 0 {
+            return Err(TargetError::NoCoordinatorTopic { id: id.to_owned(), topic });
+        }
+        match self.partition_state(topic, partition_for(id, count as i32))?.leader {
+            ..0 => Err(TargetError::NoCoordinator { id: id.to_owned(), topic }),
+            leader => self.broker_name(leader),
+        }
+    }
+
+    /// Returns whether `id` is the transactional id of a client. A group of the same name takes precedence.
+    fn is_transactional_id(&self, id: &str) -> bool {
+        let uses_id = |client: &Client| {
+            client
+                .processes()
+                .iter()
+                .any(|process| build::transactional_id(client, process).as_deref() == Some(id))
+        };
+        self.scenario.topics_of_group(id).is_empty() && self.scenario.clients.iter().any(uses_id)
+    }
+
+    fn partition_state(&self, topic: &str, partition: i32) -> Result<&PartitionState, TargetError> {
+        let key = (topic.to_owned(), partition);
+        self.observer.cluster.partitions.get(&key).ok_or(TargetError::UnknownPartition(key.0, partition))
+    }
+}
+
+pub(super) fn process_named(probe: &impl ClusterProbe, name: &str) -> Result<ProcId, TargetError> {
+    probe.process(name).ok_or_else(|| TargetError::NotStarted(name.to_owned()))
+}
+
+/// Formats targets as a list with commas.
+pub(super) fn join(targets: &[Who]) -> String {
+    targets.iter().map(Who::to_string).collect::<Vec<_>>().join(", ")
+}
