@@ -1,4 +1,4 @@
-/** Opens pages in a browser as people get them: a file on the disk, without a network. */
+/** Opens pages in a browser as users do: from a local file, offline. */
 
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -10,7 +10,7 @@ import type { Film } from "../src/film/format.ts";
 
 /** The checks run in the folder of the page. */
 const here = process.cwd();
-/** What `page/build-wasm` makes, and the program: tests that need them are skipped where they were not built. */
+/** Paths of the simulator module and the binary. Tests that need a missing one are skipped. */
 export const MODULE = process.env.HIGHWATER_WASM ?? "highwater.wasm.xz";
 export const PROGRAM = process.env.HIGHWATER ?? "../target/debug/highwater";
 const folder = mkdtempSync(join(tmpdir(), "highwater-page-"));
@@ -26,7 +26,7 @@ export async function launch(): Promise<Browser> {
 }
 
 /** A film of a real run, with seed 7. */
-export function filmOf(lab: string): Film {
+export function loadFilm(lab: string): Film {
   return JSON.parse(gunzipSync(readFileSync(join(here, "test/films", `${lab}.film.json.gz`))).toString());
 }
 
@@ -44,19 +44,19 @@ export function pageWithAll(labs: readonly string[]): string {
   const out = join(folder, `${Math.random().toString(36).slice(2)}.html`);
   const films = labs.flatMap((lab, at) => {
     const name = `${out}-${at}.film.json`;
-    writeFileSync(name, JSON.stringify(filmOf(lab)));
+    writeFileSync(name, JSON.stringify(loadFilm(lab)));
     return ["--film", name];
   });
   execFileSync(process.execPath, [resolve(here, "build"), ...films, "--out", out]);
   return `file://${out}`;
 }
 
-/** Writes a page with the simulator, and returns its address. The module is a file, or its bytes; a film may lie beside it. */
+/** Writes a page with the simulator (a path or its bytes) and optionally a lab's film, and returns its URL. */
 export function pageWithModule(given: string | Uint8Array, lab?: string): string {
   const out = join(folder, `${Math.random().toString(36).slice(2)}.html`);
   const module = typeof given === "string" ? given : `${out}.wasm`;
   if (typeof given !== "string") writeFileSync(module, given);
-  if (lab !== undefined) writeFileSync(`${out}.film.json`, JSON.stringify(filmOf(lab)));
+  if (lab !== undefined) writeFileSync(`${out}.film.json`, JSON.stringify(loadFilm(lab)));
   const film = lab === undefined ? [] : ["--film", `${out}.film.json`];
   execFileSync(process.execPath, [resolve(here, "build"), "--module", module, ...film, "--out", out]);
   return `file://${out}`;
@@ -64,22 +64,22 @@ export function pageWithModule(given: string | Uint8Array, lab?: string): string
 
 export interface Opened {
   readonly page: Page;
-  /** What went wrong in the page, and what it asked a network for. */
-  readonly complaints: string[];
+  /** Console errors, warnings and attempted network requests. */
+  readonly problems: string[];
 }
 
-export async function open(browser: Browser, address: string, options: BrowserContextOptions = {}): Promise<Opened> {
+export async function open(browser: Browser, url: string, options: BrowserContextOptions = {}): Promise<Opened> {
   const context = await browser.newContext({ viewport: { width: 1400, height: 900 }, offline: true, ...options });
   const page = await context.newPage();
-  const complaints: string[] = [];
+  const problems: string[] = [];
   page.on("console", (message) => {
-    if (message.type() === "error" || message.type() === "warning") complaints.push(message.text());
+    if (message.type() === "error" || message.type() === "warning") problems.push(message.text());
   });
-  page.on("pageerror", (error) => complaints.push(String(error)));
+  page.on("pageerror", (error) => problems.push(String(error)));
   page.on("request", (request) => {
-    if (!/^(file|blob|data):/.test(request.url())) complaints.push(`asked for ${request.url()}`);
+    if (!/^(file|blob|data):/.test(request.url())) problems.push(`asked for ${request.url()}`);
   });
-  await page.goto(address);
-  await page.locator(".said, .refusal").first().waitFor();
-  return { page, complaints };
+  await page.goto(url);
+  await page.locator(".summary, .refusal").first().waitFor();
+  return { page, problems };
 }

@@ -1,4 +1,4 @@
-/** Small films, written by hand: what a test does not say is as in a calm run of ten seconds with three brokers. */
+/** Builds small films for tests. The default is a ten-second run with three brokers and no faults. */
 
 import type { Film, FilmFact } from "../src/film/format.ts";
 import { readFilm } from "../src/film/read.ts";
@@ -6,7 +6,8 @@ import type { Run } from "../src/run/run.ts";
 
 const SECOND = 1e6;
 
-export interface Told extends Omit<Film, "facts" | "appends" | "ends" | "reads" | "markers" | "messages" | "frames"> {
+export interface FilmSpec
+  extends Omit<Film, "facts" | "appends" | "ends" | "reads" | "markers" | "messages" | "frames"> {
   readonly facts: readonly FilmFact[];
   /** Rows: at, process, partition, first, last, epoch. */
   readonly appends: readonly number[][];
@@ -22,7 +23,7 @@ export interface Told extends Omit<Film, "facts" | "appends" | "ends" | "reads" 
 export const PROCESSES = ["broker-1", "broker-2", "broker-3", "shop", "billing"];
 export const FATES = ["open", "acknowledged", "failed", "indefinite", "lost", "committed", "aborted"];
 
-export function filmOf(told: Partial<Told> = {}): Film {
+export function buildFilm(spec: Partial<FilmSpec> = {}): Film {
   const running = PROCESSES.map((who): FilmFact => ({ at: 0, kind: "process", who, event: "running" }));
   const first = {
     at: 0,
@@ -52,24 +53,24 @@ export function filmOf(told: Partial<Told> = {}): Film {
     violations: [],
     apis: { 1: "Fetch" },
     complete: true,
-    ...told,
-    facts: [...running, first, ...(told.facts ?? [])],
-    appends: table(["at", "process", "partition", "first", "last", "epoch"], told.appends),
-    ends: table(["at", "process", "partition", "offset"], told.ends),
-    reads: table(["at", "process", "partition", "first", "last"], told.reads),
-    markers: table(["at", "process", "partition", "offset", "commit"], told.markers),
-    frames: table(["sent", "taken", "from", "to", "api", "answer", "bytes"], told.frames),
-    messages: table(["process", "number", "partition", "offset", "made", "answered", "fate"], told.messages),
+    ...spec,
+    facts: [...running, first, ...(spec.facts ?? [])],
+    appends: table(["at", "process", "partition", "first", "last", "epoch"], spec.appends),
+    ends: table(["at", "process", "partition", "offset"], spec.ends),
+    reads: table(["at", "process", "partition", "first", "last"], spec.reads),
+    markers: table(["at", "process", "partition", "offset", "commit"], spec.markers),
+    frames: table(["sent", "taken", "from", "to", "api", "answer", "bytes"], spec.frames),
+    messages: table(["process", "number", "partition", "offset", "made", "answered", "fate"], spec.messages),
   };
 }
 
-export function runOf(told: Partial<Told> = {}): Run {
-  return readFilm(filmOf(told));
+export function buildRun(spec: Partial<FilmSpec> = {}): Run {
+  return readFilm(buildFilm(spec));
 }
 
 function table<Name extends string>(names: readonly Name[], rows: readonly number[][] = []): Record<Name, number[]> {
-  const differences = (place: number) => rows.map((row, i) => row[place] - (rows[i - 1]?.[place] ?? 0));
-  return Object.fromEntries(names.map((name, place) => [name, differences(place)])) as Record<Name, number[]>;
+  const differences = (index: number) => rows.map((row, i) => row[index] - (rows[i - 1]?.[index] ?? 0));
+  return Object.fromEntries(names.map((name, index) => [name, differences(index)])) as Record<Name, number[]>;
 }
 
 /** Broker 1 is killed after two seconds, fenced after five, and back in the ISR after nine. */

@@ -1,39 +1,39 @@
-/** Reads the films whose files are given, and prints with what each one opens. Ends with an error if one cannot be shown. */
+/** Reads the given film files and prints each one's initial view. Fails if a film cannot be shown. */
 
 import { readFileSync } from "node:fs";
 import { basename } from "node:path";
 import { readFilmText } from "../src/film/read.ts";
 import { stripsOf } from "../src/picture/strip.tsx";
-import { chainOf } from "../src/run/causes.ts";
+import { causeChain } from "../src/run/causes.ts";
+import { formatClock } from "../src/run/format.ts";
 import { headlineOf } from "../src/run/headline.ts";
-import { journey } from "../src/run/journey.ts";
-import { allMoments, bestSubject, openingOf, subjectKey, subjectsOf } from "../src/run/subject.ts";
-import { clock } from "../src/run/words.ts";
+import { allMoments, bestSubject, initialTime, subjectKey, subjectsOf } from "../src/run/subject.ts";
+import { traceMessage } from "../src/run/trace.ts";
 
 for (const file of process.argv.slice(2)) {
   const name = basename(file).replace(/\.film\.json$/, "");
   const started = performance.now();
   const run = readFilmText(readFileSync(file, "utf8"));
   const read = performance.now();
-  const about = bestSubject(run);
-  if (about === null) {
+  const subject = bestSubject(run);
+  if (subject === null) {
     console.log(`${name}: nothing to draw`);
     continue;
   }
-  const at = openingOf(run, about);
-  const { said, alarm } = headlineOf(run, about, at);
+  const at = initialTime(run, subject);
+  const { summary, warning } = headlineOf(run, subject, at);
   const opened = performance.now();
   const moments = allMoments(run);
   for (const subject of subjectsOf(run).slice(0, 12)) {
     for (const moment of moments.slice(0, 200)) {
       headlineOf(run, subject, moment);
-      chainOf(run, subject, moment);
+      causeChain(run, subject, moment);
       if (subject.kind === "logs") stripsOf(run, run.partitions[subject.partition], moment);
     }
   }
-  for (let place = 0; place < run.messages.sent.length; place += 997) journey(run, place);
+  for (let index = 0; index < run.messages.sent.length; index += 997) traceMessage(run, index);
   const times = [read - started, opened - read, performance.now() - opened].map((ms) => Math.round(ms)).join(" ");
   console.log(
-    `${name.padEnd(28)} ${subjectKey(run, about).padEnd(26)} ${clock(at).padStart(9)}  ${said} ${alarm}  [${times} ms]`,
+    `${name.padEnd(28)} ${subjectKey(run, subject).padEnd(26)} ${formatClock(at).padStart(9)}  ${summary} ${warning}  [${times} ms]`,
   );
 }

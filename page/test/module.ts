@@ -1,19 +1,19 @@
 /**
- * A WebAssembly module that speaks as the simulator does and always gives the same answers. It tests what lies between
- * the page and the simulator, and needs no compiler.
+ * A mock WebAssembly module with the simulator's interface and fixed responses. It tests the glue between the page and
+ * the simulator without a Rust compiler.
  */
 
-/** Requests are written from 0 on, and the answers lie above them. */
-const ANSWERS = 1 << 20;
+/** Address of the responses; requests are written from address 0. */
+const RESPONSE_ADDRESS = 1 << 20;
 
-export function moduleThat(answers: { run: string; scenarios: string }): Uint8Array {
-  const [run, scenarios] = [answers.run, answers.scenarios].map((text) => [...new TextEncoder().encode(text)]);
-  const memory = Math.ceil((ANSWERS + run.length + scenarios.length) / 65536);
-  const gives = (at: number, length: number) => [...constant(at), 0x24, 0, ...constant(length), 0x24, 1];
+export function mockModule(responses: { run: string; scenarios: string }): Uint8Array {
+  const [run, scenarios] = [responses.run, responses.scenarios].map((text) => [...new TextEncoder().encode(text)]);
+  const memory = Math.ceil((RESPONSE_ADDRESS + run.length + scenarios.length) / 65536);
+  const setResponse = (at: number, length: number) => [...constant(at), 0x24, 0, ...constant(length), 0x24, 1];
   const code = [
     constant(0),
-    gives(ANSWERS, run.length),
-    gives(ANSWERS + run.length, scenarios.length),
+    setResponse(RESPONSE_ADDRESS, run.length),
+    setResponse(RESPONSE_ADDRESS + run.length, scenarios.length),
     [0x23, 0],
     [0x23, 1],
   ];
@@ -21,7 +21,7 @@ export function moduleThat(answers: { run: string; scenarios: string }): Uint8Ar
   const global = [0x7f, 1, ...constant(0), 0x0b];
   return Uint8Array.from([
     ...[0, 0x61, 0x73, 0x6d, 1, 0, 0, 0],
-    // Types: a length gives a place; nothing; a number.
+    // Function types: (i32) -> i32, () -> (), () -> i32.
     ...section(1, [
       [0x60, 1, 0x7f, 1, 0x7f],
       [0x60, 0, 0],
@@ -32,13 +32,13 @@ export function moduleThat(answers: { run: string; scenarios: string }): Uint8Ar
     ...section(6, [global, global]),
     ...section(7, [
       [...sized(bytes("memory")), 2, 0],
-      ...names.map((name, place) => [...sized(bytes(name)), 0, place]),
+      ...names.map((name, index) => [...sized(bytes(name)), 0, index]),
     ]),
     ...section(
       10,
       code.map((body) => sized([0, ...body, 0x0b])),
     ),
-    ...section(11, [[0, ...constant(ANSWERS), 0x0b, ...sized([...run, ...scenarios])]]),
+    ...section(11, [[0, ...constant(RESPONSE_ADDRESS), 0x0b, ...sized([...run, ...scenarios])]]),
   ]);
 }
 
@@ -51,7 +51,7 @@ function unsigned(value: number): number[] {
   return value < 128 ? [value] : [(value & 127) | 128, ...unsigned(value >>> 7)];
 }
 
-/** A positive number whose last byte must not look negative. */
+/** Encodes a non-negative number as signed LEB128. */
 function signed(value: number): number[] {
   return value < 64 ? [value] : [(value & 127) | 128, ...signed(value >>> 7)];
 }

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { elasticAxis } from "../src/picture/axis.ts";
-import { curvePath, hillsOf } from "../src/picture/hills.ts";
+import { curvePath, findPeaks } from "../src/picture/peaks.ts";
 import { ribbonShape } from "../src/picture/ribbon-shape.ts";
 import { curveOf } from "../src/run/messages.ts";
 
-/** Numbers that look drawn by chance and are the same each time. */
-function numbers(seed: number): () => number {
+/** Seeded pseudo-random numbers from 0 to 1. */
+function seededRandom(seed: number): () => number {
   let state = seed;
   return () => {
     state = (Math.imul(state, 1664525) + 1013904223) >>> 0;
@@ -14,34 +14,34 @@ function numbers(seed: number): () => number {
   };
 }
 
-test("the elastic axis keeps the order of time, and leads there and back", () => {
+test("the elastic axis is monotonic and invertible", () => {
   for (let seed = 1; seed <= 200; seed++) {
-    const next = numbers(seed);
+    const next = seededRandom(seed);
     const to = 1 + next() * 1e8;
-    const turns = Array.from({ length: next() * 40 }, () => (next() * 1.2 - 0.1) * to);
-    const axis = elasticAxis({ from: 0, to, turns, most: 8, short: 1e5, weight: () => 0.5 + next() });
+    const breakpoints = Array.from({ length: next() * 40 }, () => (next() * 1.2 - 0.1) * to);
+    const axis = elasticAxis({ from: 0, to, breakpoints, max: 8, short: 1e5, weight: () => 0.5 + next() });
     assert.ok(axis.knots.length <= 10, `seed ${seed}`);
     let before = -1;
     for (let step = 0; step <= 50; step++) {
       const value = (to * step) / 50;
-      const place = axis.place(value);
-      assert.ok(place >= 0 && place <= 1 && place > before, `seed ${seed}, step ${step}`);
-      assert.ok(Math.abs(axis.value(place) - value) < to / 1e6, `seed ${seed}, step ${step}`);
-      before = place;
+      const position = axis.position(value);
+      assert.ok(position >= 0 && position <= 1 && position > before, `seed ${seed}, step ${step}`);
+      assert.ok(Math.abs(axis.value(position) - value) < to / 1e6, `seed ${seed}, step ${step}`);
+      before = position;
     }
   }
 });
 
-test("half a second among twenty gets room", () => {
+test("a short interval gets a visible share of the axis", () => {
   const axis = elasticAxis({
     from: 0,
     to: 20.4e6,
-    turns: [10e6, 19.3e6, 19.9e6],
-    most: 8,
+    breakpoints: [10e6, 19.3e6, 19.9e6],
+    max: 8,
     short: 1e5,
     weight: () => 1,
   });
-  assert.ok(axis.place(19.9e6) - axis.place(19.3e6) > 0.1);
+  assert.ok(axis.position(19.9e6) - axis.position(19.3e6) > 0.1);
 });
 
 test("a replica that leaves cuts a notch into the ribbon", () => {
@@ -55,21 +55,21 @@ test("a replica that leaves cuts a notch into the ribbon", () => {
   assert.equal(edge, "M0 0H10M20 0H30M10 5H20M0 10H30M10 0V5M20 0V5");
 });
 
-test("no ISR at all is no ribbon", () => {
+test("an empty ISR draws no ribbon", () => {
   assert.deepEqual(ribbonShape([{ x0: 0, x1: 9, inside: [false] }], 0, 5), { area: "", edge: "" });
   assert.deepEqual(ribbonShape([], 0, 5), { area: "", edge: "" });
 });
 
-test("a hill has its top and its end, however short it is", () => {
+test("a short peak is detected and drawn", () => {
   const sent = Array.from({ length: 900 }, (_, i) => 10e6 + i * 1e4);
   const curve = curveOf(
     sent,
     sent.map((_, i) => 19.3e6 + i * 9),
   );
-  const [hill, ...others] = hillsOf(curve);
+  const [peak, ...others] = findPeaks(curve);
   assert.equal(others.length, 0);
-  assert.equal(hill.count, 900);
-  assert.ok(hill.over !== null && hill.over - hill.top < 4e5);
+  assert.equal(peak.count, 900);
+  assert.ok(peak.over !== null && peak.over - peak.top < 4e5);
   const path = curvePath(
     curve,
     0,
@@ -77,6 +77,6 @@ test("a hill has its top and its end, however short it is", () => {
     (at) => Math.round(at / 1e5),
     (count) => 1000 - count,
   );
-  // The top stays until the answers come, one pixel wide or more.
+  // The plateau lasts until the responses arrive, and is at least one pixel wide.
   assert.match(path, /L190 100V100H192L/);
 });

@@ -3,7 +3,7 @@
 //   const simulator = new Simulator(await WebAssembly.compile(bytes));
 //   const film = simulator.run({ name: "my-own", text, seed: 7 });
 //
-// run() gives the film as an object, {refused: {text, help, line, column, shown}} for a scenario that cannot be run, or
+// run() returns the film as an object, {refused: {text, help, line, column, shown}} for a scenario that cannot be run, or
 // {crash: text} if the simulator stopped on an assertion. It returns when the run has ended: a page calls it in a worker,
 // and ends a run by ending the worker.
 
@@ -14,7 +14,7 @@ export class Simulator {
   /** @param {WebAssembly.Module} module */
   constructor(module) {
     this.#module = module;
-    this.#begin();
+    this.#instantiate();
   }
 
   /**
@@ -25,7 +25,7 @@ export class Simulator {
     return JSON.parse(this.film(request));
   }
 
-  /** The same as the text of the film. */
+  /** Like `run`, but returns the unparsed JSON. */
   film(request) {
     const bytes = new TextEncoder().encode(JSON.stringify(request));
     return this.#call("run", bytes);
@@ -41,22 +41,22 @@ export class Simulator {
     return JSON.parse(this.#call("scenarios"));
   }
 
-  #begin() {
+  #instantiate() {
     this.#exports = new WebAssembly.Instance(this.#module, {}).exports;
   }
 
   #call(name, request = new Uint8Array()) {
     try {
-      // Memory may move whenever the module runs: a view of it is made anew each time.
+      // Memory may move whenever the module runs, so create a new view each time.
       const at = this.#exports.reserve(request.length) >>> 0;
       new Uint8Array(this.#exports.memory.buffer, at, request.length).set(request);
       this.#exports[name]();
-      const answer = this.#exports.answer() >>> 0;
+      const response = this.#exports.answer() >>> 0;
       const length = this.#exports.answer_length() >>> 0;
-      return new TextDecoder().decode(new Uint8Array(this.#exports.memory.buffer, answer, length));
+      return new TextDecoder().decode(new Uint8Array(this.#exports.memory.buffer, response, length));
     } catch (error) {
-      // What trapped cannot be called again.
-      this.#begin();
+      // An instance that has trapped cannot be reused.
+      this.#instantiate();
       return JSON.stringify({ crash: `the simulator stopped: ${error.message}` });
     }
   }

@@ -1,4 +1,4 @@
-/** Films and the simulator lie in the page itself: in script elements that no browser runs, compressed and in base64. */
+/** Reads the films embedded in the page: gzipped and base64-encoded, in script elements of a non-executable type. */
 
 export async function embeddedFilms(document: Document): Promise<string[]> {
   const elements = [...document.querySelectorAll('script[type="application/x-highwater-film"]')];
@@ -10,15 +10,15 @@ export async function embeddedFilms(document: Document): Promise<string[]> {
   );
 }
 
-/** The simulator as it lies in the page: its worker unpacks it. */
+/** Returns the embedded simulator module, still compressed; the worker decompresses it. */
 export function embeddedModule(document: Document): Uint8Array<ArrayBuffer> | null {
   const element = document.querySelector('script[type="application/x-highwater-module"]');
   return element === null ? null : bytesOf(element);
 }
 
 function bytesOf(element: Element): Uint8Array<ArrayBuffer> {
-  const letters = atob(element.textContent?.trim() ?? "");
-  const bytes = new Uint8Array(letters.length);
-  for (let i = 0; i < letters.length; i++) bytes[i] = letters.charCodeAt(i);
+  const chars = atob(element.textContent?.trim() ?? "");
+  const bytes = new Uint8Array(chars.length);
+  for (let i = 0; i < chars.length; i++) bytes[i] = chars.charCodeAt(i);
   return bytes;
 }

@@ -1,6 +1,6 @@
-/** The film as it lies in a file: `docs/film.md` describes it. Only what this page reads is named here. */
+/** The film's file format, described in `docs/film.md`. Only the fields that the page reads are declared. */
 
-/** A column holds each number as the difference from the one before. */
+/** A delta-encoded column: each entry is the difference from the previous value. */
 export type Column = readonly number[];
 
 export interface FilmFact {
@@ -88,13 +88,13 @@ export interface Film {
   readonly markers: Readonly<Record<"at" | "process" | "partition" | "offset" | "commit", Column>>;
   readonly messages: Readonly<
     Record<"process" | "number" | "partition" | "offset" | "made" | "answered" | "fate", Column> & {
-      /** Films of earlier builds have no keys. */
+      /** Absent in films written by older versions. */
       readonly key?: Column;
     }
   >;
   readonly apis: Readonly<Record<string, string>>;
   readonly frames: Readonly<Record<"sent" | "taken" | "from" | "to" | "api" | "answer" | "bytes", Column>>;
-  /** The last thing in a film: without it, the file was cut off. */
+  /** Written last, so it is missing from a truncated file. */
   readonly complete: boolean;
 }
 

@@ -1,7 +1,7 @@
 /** Reads a film, the recording of a run that `highwater run --film FILE` writes. */
 
 import type { Frames } from "../run/frames.ts";
-import { type Log, type LogChange, without } from "../run/logs.ts";
+import { firstMissingAt, type Log, type LogChange } from "../run/logs.ts";
 import { type Messages, NEVER } from "../run/messages.ts";
 import { quorumOf } from "../run/quorum.ts";
 import type {
@@ -9,21 +9,21 @@ import type {
   Fact,
   Group,
   Leadership,
-  Life,
   Ownership,
   Partition,
   Process,
+  ProcessStatus,
   Run,
   Violation,
 } from "../run/run.ts";
 import { type Change, type Micros, type Span, spansOf } from "../run/spans.ts";
 import type { Film, FilmFact, FilmViolation } from "./format.ts";
-import { playedOf } from "./played.ts";
+import { readExecutedSteps } from "./step-times.ts";
 
-/** The version of the format that this page reads. */
+/** The supported version of the film format. */
 export const VERSION = 1;
 
-/** Reads the text of a film, and says what is wrong with one that cannot be shown. */
+/** Parses a film. Throws an error with a remedy if the film is damaged or has another version. */
 export function readFilmText(text: string): Run {
   let film: unknown;
   try {
@@ -34,7 +34,7 @@ export function readFilmText(text: string): Run {
     );
   }
   if (typeof film !== "object" || film === null || !("film" in film)) {
-    throw new Error("This is no film of a run. highwater run LAB --film FILE writes one.");
+    throw new Error("This file is not a film of a run. highwater run LAB --film FILE writes one.");
   }
   if (film.film !== VERSION) {
     throw new Error(
@@ -48,7 +48,7 @@ export function readFilmText(text: string): Run {
 
 export function readFilm(film: Film): Run {
   const { end, scenario } = film;
-  const partitions = film.partitions.map((partition, index) => partitionOf(film, partition, index));
+  const partitions = film.partitions.map((partition, index) => readPartition(film, partition, index));
   const run: Run = {
     lab: {
       name: scenario.name,
@@ -59,17 +59,17 @@ export function readFilm(film: Film): Run {
       settings: scenario.set ?? [],
       text: scenario.text,
     },
-    steps: playedOf(film),
+    steps: readExecutedSteps(film),
     digest: film.digest,
     verdict: film.verdict,
-    why: whyOf(film),
+    why: failureReason(film),
     reproduce: film.reproduce,
     end,
-    nodes: film.nodes.map(({ name, id }) => processOf(film, name, id)),
+    nodes: film.nodes.map(({ name, id }) => readProcess(film, name, id)),
     clients: film.clients.flatMap((client) =>
       client.processes.map(
         (name): Client => ({
-          ...processOf(film, name, null),
+          ...readProcess(film, name, null),
           kind: client.kind,
           group: client.group ?? null,
           topics: client.topics,
@@ -77,16 +77,16 @@ export function readFilm(film: Film): Run {
       ),
     ),
     quorum: quorumOf(
-      film.nodes.filter(({ roles }) => roles.includes("controller")).map(({ name, id }) => processOf(film, name, id)),
+      film.nodes.filter(({ roles }) => roles.includes("controller")).map(({ name, id }) => readProcess(film, name, id)),
       film.facts,
       end,
     ),
     partitions,
-    groups: groupsOf(film, end),
-    facts: film.facts.map(factOf),
-    logs: logsOf(film),
-    messages: messagesOf(film),
-    frames: framesOf(film),
+    groups: readGroups(film, end),
+    facts: film.facts.map(readFact),
+    logs: readLogs(film),
+    messages: readMessages(film),
+    frames: readFrames(film),
     reads: rows(film.reads).map((read) => ({
       at: read.at,
       client: film.processes[read.process],
@@ -94,20 +94,20 @@ export function readFilm(film: Film): Run {
       first: read.first,
       next: read.last + 1,
     })),
-    markers: markersOf(film),
-    violations: film.violations.map((found, place) => violationOf(found, timeOf(film, place, found))),
+    markers: readMarkers(film),
+    violations: film.violations.map((found, index) => readViolation(found, violationTime(film, index, found))),
   };
   findLosses(run);
   return run;
 }
 
-/** Why the run failed: a step that did not hold says so itself. */
-function whyOf({ why, steps = [] }: Film): string | null {
+/** Returns the reason for a failed run, falling back to the first failed step. */
+function failureReason({ why, steps = [] }: Film): string | null {
   const failed = steps.find(({ held }) => held === false);
   return why ?? (failed === undefined ? null : `step ${failed.index} (${failed.verb}): ${failed.detail}`);
 }
 
-function factOf(fact: FilmFact, index: number): Fact {
+function readFact(fact: FilmFact, index: number): Fact {
   return {
     index,
     at: Math.max(0, fact.at),
@@ -118,17 +118,17 @@ function factOf(fact: FilmFact, index: number): Fact {
     partition: fact.partition ?? null,
     group: fact.group ?? null,
     cause: fact.cause ?? null,
-    told: fact,
+    raw: fact,
   };
 }
 
-/** When a checker found something: to the microsecond, if the facts say so. */
-function timeOf(film: Film, place: number, found: FilmViolation): Micros {
-  const fact = film.facts.find(({ kind, violation }) => kind === "violation" && violation === place);
+/** Returns the time of a violation, with microsecond precision if the film has an event for it. */
+function violationTime(film: Film, index: number, found: FilmViolation): Micros {
+  const fact = film.facts.find(({ kind, violation }) => kind === "violation" && violation === index);
   return Math.min(film.end, fact?.at ?? Math.round(found.at_seconds * 1e6));
 }
 
-function violationOf(found: FilmViolation, at: Micros): Violation {
+function readViolation(found: FilmViolation, at: Micros): Violation {
   return {
     name: found.name,
     at,
@@ -141,7 +141,11 @@ function violationOf(found: FilmViolation, at: Micros): Violation {
   };
 }
 
-function partitionOf(film: Film, { topic, partition, replicas }: Film["partitions"][number], index: number): Partition {
+function readPartition(
+  film: Film,
+  { topic, partition, replicas }: Film["partitions"][number],
+  index: number,
+): Partition {
   const changes: Change<Leadership>[] = [];
   for (const fact of film.facts) {
     if (fact.kind !== "partition" || fact.partition !== index) continue;
@@ -164,8 +168,10 @@ function partitionOf(film: Film, { topic, partition, replicas }: Film["partition
   return { index, topic, number: partition, name: `${topic}-${partition}`, brokers, history };
 }
 
-/** What a process does after it was told so. A broker that starts does not listen yet. */
-const LIVES: Readonly<Record<string, Life>> = {
+/**
+ * Process status after each lifecycle event. A starting broker is not listening yet, so it does not count as running.
+ */
+const STATUS_AFTER_EVENT: Readonly<Record<string, ProcessStatus>> = {
   running: "runs",
   resumed: "runs",
   killed: "dead",
@@ -176,16 +182,16 @@ const LIVES: Readonly<Record<string, Life>> = {
   exited: "stopped",
 };
 
-function processOf(film: Film, name: string, id: number | null): Process {
-  const changes: Change<Life>[] = [{ at: 0, value: "stopped" }];
+function readProcess(film: Film, name: string, id: number | null): Process {
+  const changes: Change<ProcessStatus>[] = [{ at: 0, value: "stopped" }];
   for (const { kind, who, event, at } of film.facts) {
-    const value = LIVES[event ?? ""];
+    const value = STATUS_AFTER_EVENT[event ?? ""];
     if (kind === "process" && who === name && value !== undefined) changes.push({ at: Math.max(0, at), value });
   }
-  return { name, id, life: spansOf(changes, film.end, (a, b) => a === b) };
+  return { name, id, status: spansOf(changes, film.end, (a, b) => a === b) };
 }
 
-function groupsOf(film: Film, end: Micros): Group[] {
+function readGroups(film: Film, end: Micros): Group[] {
   const names = [...new Set(film.facts.flatMap(({ kind, group }) => (kind === "group" && group ? [group] : [])))];
   return names.map((name) => {
     const changes: Change<Ownership>[] = [{ at: 0, value: { state: "Empty", generation: 0, owners: new Map() } }];
@@ -202,14 +208,14 @@ function groupsOf(film: Film, end: Micros): Group[] {
       };
       changes.push({ at: Math.max(0, fact.at), value });
     }
-    return groupOf(
+    return createGroup(
       name,
       spansOf(changes, end, () => false),
     );
   });
 }
 
-function groupOf(name: string, history: Span<Ownership>[]): Group {
+function createGroup(name: string, history: Span<Ownership>[]): Group {
   const all = history.flatMap(({ value }) => [...value.owners]);
   return {
     name,
@@ -219,8 +225,8 @@ function groupOf(name: string, history: Span<Ownership>[]): Group {
   };
 }
 
-/** A column of differences as the numbers that it stands for. */
-export function column(differences: readonly number[]): Float64Array {
+/** Decodes a delta-encoded column. */
+export function decodeColumn(differences: readonly number[]): Float64Array {
   let sum = 0;
   return Float64Array.from(differences, (difference) => {
     sum += difference;
@@ -228,17 +234,17 @@ export function column(differences: readonly number[]): Float64Array {
   });
 }
 
-/** A table as rows. */
+/** Converts a table of delta-encoded columns to rows. */
 function rows<Name extends string>(table: Readonly<Record<Name, readonly number[]>>): Record<Name, number>[] {
   const names = Object.keys(table) as Name[];
-  const columns = names.map((name) => column(table[name]));
+  const columns = names.map((name) => decodeColumn(table[name]));
   return Array.from(
     columns[0] ?? [],
-    (_, row) => Object.fromEntries(names.map((name, place) => [name, columns[place][row]])) as Record<Name, number>,
+    (_, row) => Object.fromEntries(names.map((name, index) => [name, columns[index][row]])) as Record<Name, number>,
   );
 }
 
-function logsOf(film: Film): Log[] {
+function readLogs(film: Film): Log[] {
   const ids = new Map(film.nodes.map(({ name, id }) => [film.processes.indexOf(name), id]));
   const logs = new Map<string, { broker: number; partition: number; changes: LogChange[] }>();
   const put = (process: number, partition: number, change: LogChange) => {
@@ -251,11 +257,11 @@ function logsOf(film: Film): Log[] {
     put(process, partition, { at, first: offset, next: offset, epoch: -1 });
   for (const { at, process, partition, first, last, epoch } of rows(film.appends))
     put(process, partition, { at, first, next: last + 1, epoch });
-  return [...logs.values()].map((log) => ({ ...log, changes: inOrder(log.changes) }));
+  return [...logs.values()].map((log) => ({ ...log, changes: sortChanges(log.changes) }));
 }
 
-/** In the order of time, without the ends that cut nothing: a log that is opened again ends where it ended. */
-function inOrder(changes: LogChange[]): LogChange[] {
+/** Sorts changes by time and drops log-end records that truncate nothing, such as those of a reopened log. */
+function sortChanges(changes: LogChange[]): LogChange[] {
   let end = 0;
   return changes
     .sort((a, b) => a.at - b.at)
@@ -266,10 +272,10 @@ function inOrder(changes: LogChange[]): LogChange[] {
     });
 }
 
-function markersOf(film: Film): Run["markers"] {
+function readMarkers(film: Film): Run["markers"] {
   const seen = new Set<string>();
   return rows(film.markers).flatMap(({ at, partition, offset, commit }) => {
-    // Followers copy a marker: the first one to have it is the leader.
+    // Followers replicate each marker; the first occurrence is the leader's.
     const key = `${partition} ${offset}`;
     if (seen.has(key)) return [];
     seen.add(key);
@@ -277,33 +283,33 @@ function markersOf(film: Film): Run["markers"] {
   });
 }
 
-function framesOf({ frames, processes, apis }: Film): Frames {
-  const whole = (differences: readonly number[]) => Int32Array.from(column(differences));
-  const sent = column(frames.sent);
+function readFrames({ frames, processes, apis }: Film): Frames {
+  const decodeInts = (differences: readonly number[]) => Int32Array.from(decodeColumn(differences));
+  const sent = decodeColumn(frames.sent);
   return {
     sent,
-    taken: column(frames.taken).map((after, place) => (after < 0 ? NEVER : sent[place] + after)),
-    from: whole(frames.from),
-    to: whole(frames.to),
-    api: whole(frames.api),
-    answer: whole(frames.answer),
-    bytes: whole(frames.bytes),
+    taken: decodeColumn(frames.taken).map((after, index) => (after < 0 ? NEVER : sent[index] + after)),
+    from: decodeInts(frames.from),
+    to: decodeInts(frames.to),
+    api: decodeInts(frames.api),
+    answer: decodeInts(frames.answer),
+    bytes: decodeInts(frames.bytes),
     processes,
     apis,
   };
 }
 
-function messagesOf(film: Film): Messages {
+function readMessages(film: Film): Messages {
   const columns = { ...film.messages };
-  const made = column(columns.made);
+  const made = decodeColumn(columns.made);
   const order = Array.from(made.keys()).sort((a, b) => made[a] - made[b]);
   const sorted = (differences: readonly number[]) => {
-    const numbers = column(differences);
-    return Float64Array.from(order, (place) => numbers[place]);
+    const numbers = decodeColumn(differences);
+    return Float64Array.from(order, (index) => numbers[index]);
   };
   const [producer, fate, answered] = [sorted(columns.process), sorted(columns.fate), sorted(columns.answered)];
   const fates = Array.from(fate, (fate) => film.fates[fate]);
-  const failed = (place: number) => ["failed", "indefinite", "open"].includes(fates[place]);
+  const failed = (index: number) => ["failed", "indefinite", "open"].includes(fates[index]);
   const transactional = new Set(
     film.clients.flatMap(({ kind, processes }) => (kind === "transactional" ? processes : [])),
   );
@@ -316,25 +322,25 @@ function messagesOf(film: Film): Messages {
     key: columns.key === undefined ? null : Int32Array.from(sorted(columns.key)),
     sent: sorted(columns.made),
     answered,
-    acked: answered.map((at, place) => (failed(place) ? NEVER : at)),
+    acked: answered.map((at, index) => (failed(index) ? NEVER : at)),
     fate: fates,
-    transactional: Array.from(producer, (place) => transactional.has(film.processes[place])),
-    gone: new Float64Array(order.length).fill(NEVER),
+    transactional: Array.from(producer, (index) => transactional.has(film.processes[index])),
+    lostAt: new Float64Array(order.length).fill(NEVER),
   };
 }
 
-/** Finds when messages were lost: since when the broker that leads does not have them. */
+/** Sets the time at which each lost message first went missing from the current leader's log. */
 function findLosses({ messages, partitions, logs, violations, end }: Run): void {
   const found = violations.find(({ name }) => name === "lost-write")?.at ?? end;
   for (let i = 0; i < messages.sent.length; i++) {
     if (messages.fate[i] !== "lost") continue;
     const history = partitions[messages.partition[i]]?.history ?? [];
-    let gone: Micros | undefined;
+    let lostAt: Micros | undefined;
     for (const { from, to, value } of history) {
-      if (gone !== undefined || value.leader === null || to <= messages.acked[i]) continue;
+      if (lostAt !== undefined || value.leader === null || to <= messages.acked[i]) continue;
       const log = logs.find((log) => log.partition === messages.partition[i] && log.broker === value.leader);
-      gone = without(log, messages.offset[i], Math.max(from, messages.acked[i]), to);
+      lostAt = firstMissingAt(log, messages.offset[i], Math.max(from, messages.acked[i]), to);
     }
-    messages.gone[i] = gone ?? found;
+    messages.lostAt[i] = lostAt ?? found;
   }
 }

@@ -1,72 +1,84 @@
 /**
- * A lab as a lesson: its notes are stops, and its expectations are questions. Whoever wrote the lab wrote what must hold,
- * so the page can ask for it before it happens. `ask` in a step puts the question in the author's words.
+ * Turns a lab into lesson cards: notes become stops, and expectations become questions, asked before the outcome is
+ * shown. A step's `ask` field overrides the generated question.
  */
 
+import { formatDuration } from "../run/format.ts";
 import type { Partition, Run } from "../run/run.ts";
 import { type Micros, spanAt } from "../run/spans.ts";
-import { lasting } from "../run/words.ts";
-import { type Slot, slotsOf } from "../scenario/branch.ts";
-import { type Fields, isFields, scenarioOf } from "../scenario/sheet.ts";
+import { type TimedStep, timedStepsOf } from "../scenario/branch.ts";
+import { isJsonObject, type JsonObject, scenarioOf } from "../scenario/scenario.ts";
 
 export interface Card {
-  /** The moment at which the class is asked. */
+  /** Time at which the question is asked. */
   readonly from: Micros;
-  /** The moment that gives the answer. */
+  /** Time at which the answer is visible. */
   readonly to: Micros;
   readonly question: string | null;
-  /** Empty if everybody answers in his own words. */
+  /** Empty for a free-text question. */
   readonly choices: readonly string[];
   readonly right: string | null;
   readonly note: string;
 }
 
-/** What passes faster can be no question. */
-const SOON = 50_000;
+/** Expectations that are satisfied faster than this (in microseconds) produce no question. */
+const MIN_QUESTION_DURATION = 50_000;
 
-export function cardsOf(run: Run): Card[] {
-  const slots = slotsOf(run, scenarioOf(run.lab)).filter(({ held }) => held);
+export function buildCards(run: Run): Card[] {
+  const timedSteps = timedStepsOf(run, scenarioOf(run.lab)).filter(({ held }) => held);
   const first = { from: 0, to: 0, question: null, choices: [], right: null, note: run.lab.about };
-  const cards = slots.flatMap((slot): Card[] => {
-    const asked = typeof slot.step.ask === "string" ? slot.step.ask : null;
-    const note = typeof slot.step.note === "string" ? slot.step.note : "";
-    const drawn = slot.verb === "expect" && slot.to - slot.from >= SOON ? drawnFrom(run, slot) : null;
-    if (asked === null && drawn === null && note === "") return [];
-    // What the lab does itself is explained when it begins, and what it sees when it has seen it.
-    const sees = slot.verb === "expect" || slot.verb === "command";
-    const to = sees ? slot.to : slot.from;
-    const question = asked === null ? drawn : { question: asked };
-    return [{ question: null, choices: [], right: null, ...question, from: slot.from, to, note }];
+  const cards = timedSteps.flatMap((timed): Card[] => {
+    const customQuestion = typeof timed.step.ask === "string" ? timed.step.ask : null;
+    const note = typeof timed.step.note === "string" ? timed.step.note : "";
+    const generated =
+      timed.verb === "expect" && timed.to - timed.from >= MIN_QUESTION_DURATION ? generateQuestion(run, timed) : null;
+    if (customQuestion === null && generated === null && note === "") return [];
+    // Show the note of an action at its start, and that of an expectation or command at its end.
+    const observes = timed.verb === "expect" || timed.verb === "command";
+    const to = observes ? timed.to : timed.from;
+    const question = customQuestion === null ? generated : { question: customQuestion };
+    return [{ question: null, choices: [], right: null, ...question, from: timed.from, to, note }];
   });
   return cards.length === 0 ? [] : [first, ...cards];
 }
 
 type Question = Pick<Card, "question" | "choices" | "right">;
 
-/** The question that an expectation answers, if it has a few possible answers. */
-function drawnFrom(run: Run, slot: Slot): Question | null {
-  const expect: Fields = isFields(slot.step.expect) ? slot.step.expect : {};
+/** Generates a multiple-choice question from an expectation, if its kind allows one. */
+function generateQuestion(run: Run, timed: TimedStep): Question | null {
+  const expect: JsonObject = isJsonObject(timed.step.expect) ? timed.step.expect : {};
   const partition = run.partitions.find(({ name, topic }) => name === expect.partition || topic === expect.topic);
-  const when = slot.step.for === undefined ? "next" : `in the next ${lasting(slot.to - slot.from).replace(".0 ", " ")}`;
-  if (partition !== undefined) return aboutPartition(run, partition, expect, slot, when);
-  const all = run.groups.find(({ name }) => name === expect.group)?.members.length ?? 0;
+  const when =
+    timed.step.for === undefined ? "next" : `in the next ${formatDuration(timed.to - timed.from).replace(".0 ", " ")}`;
+  if (partition !== undefined) return partitionQuestion(run, partition, expect, timed, when);
+  const memberCount = run.groups.find(({ name }) => name === expect.group)?.members.length ?? 0;
   // With one consumer, there is nothing to guess.
-  if (typeof expect.members !== "number" || all < 2) return null;
-  const choices = Array.from({ length: Math.max(all, expect.members) + 1 }, (_, members) => String(members));
+  if (typeof expect.members !== "number" || memberCount < 2) return null;
+  const choices = Array.from({ length: Math.max(memberCount, expect.members) + 1 }, (_, members) => String(members));
   return { question: `How many members does ${expect.group} have ${when}?`, choices, right: String(expect.members) };
 }
 
-function aboutPartition(run: Run, partition: Partition, expect: Fields, slot: Slot, when: string): Question | null {
-  const { leader, isr } = spanAt(partition.history, slot.to).value;
+function partitionQuestion(
+  run: Run,
+  partition: Partition,
+  expect: JsonObject,
+  timed: TimedStep,
+  when: string,
+): Question | null {
+  const { leader, isr } = spanAt(partition.history, timed.to).value;
   const name = (id: number | null) => run.nodes.find((node) => id !== null && node.id === id)?.name ?? "nobody";
-  const { name: about, brokers } = partition;
+  const { name: partitionName, brokers } = partition;
   if ("leader" in expect) {
     const choices = [...new Set([...[...brokers].sort((a, b) => a - b).map(name), "nobody"])];
-    return { question: `Who leads ${about} ${when}?`, choices, right: name(leader) };
+    return { question: `Who leads ${partitionName} ${when}?`, choices, right: name(leader) };
   }
   if ("isr" in expect || "isr_size" in expect) {
     const choices = Array.from({ length: brokers.length + 1 }, (_, size) => String(size));
-    return { question: `How many replicas of ${about} are in sync ${when}?`, choices, right: String(isr.length) };
+    return {
+      question: `How many replicas of ${partitionName} are in sync ${when}?`,
+      choices,
+      right: String(isr.length),
+    };
   }
   return null;
 }

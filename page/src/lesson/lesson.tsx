@@ -1,108 +1,108 @@
-/** A lab as a lesson: the page asks, covers what comes, and shows it once the class has guessed. */
+/** Lesson mode: asks a question, hides the rest of the run, and reveals it after a guess. */
 
 import { batch, effect, signal } from "@preact/signals";
 import { useLayoutEffect, useRef } from "preact/hooks";
-import { once } from "../run/once.ts";
+import { memoize } from "../run/memoize.ts";
 import type { Run } from "../run/run.ts";
-import { before, covered, goTo, playing, run as shown } from "../view/state.ts";
-import { type Card, cardsOf } from "./cards.ts";
-import { HandIn } from "./hand-in.tsx";
-import { type Guesses, guessesOf, keep } from "./progress.ts";
+import { covered, run as currentRun, goTo, playing, previousRun } from "../view/state.ts";
+import { buildCards, type Card } from "./cards.ts";
+import { type Guesses, loadGuesses, saveGuesses } from "./progress.ts";
+import { Share } from "./share.tsx";
 
-/** The card that lies on top; null outside of lessons. After the last one comes the end. */
-export const place = signal<number | null>(null);
+/** Index of the current card; null outside a lesson. One past the last card shows the results. */
+export const cardIndex = signal<number | null>(null);
 const guesses = signal<Guesses>({});
-const kept = signal(true);
+const persisted = signal(true);
 
-export const cards = (run: Run): Card[] => once(run, "cards", () => cardsOf(run));
+export const cards = (run: Run): Card[] => memoize(run, "cards", () => buildCards(run));
 
-export function begin(run: Run): void {
-  guesses.value = guessesOf(run.lab.name);
-  before.value = null;
+export function startLesson(run: Run): void {
+  guesses.value = loadGuesses(run.lab.name);
+  previousRun.value = null;
   scrollTo({ top: 0 });
-  turnTo(run, 0);
+  showCard(run, 0);
 }
 
-export function end(): void {
+export function endLesson(): void {
   batch(() => {
-    place.value = null;
+    cardIndex.value = null;
     covered.value = false;
   });
 }
 
-/** Another run is another lesson. */
+/** Leave the lesson when another run is shown. */
 effect(() => {
-  shown.value;
-  if (place.peek() !== null) end();
+  currentRun.value;
+  if (cardIndex.peek() !== null) endLesson();
 });
 
-function turnTo(run: Run, next: number): void {
+function showCard(run: Run, next: number): void {
   const card = cards(run)[next];
   batch(() => {
-    place.value = Math.max(0, next);
+    cardIndex.value = Math.max(0, next);
     playing.value = false;
     covered.value = card !== undefined;
-    goTo(card === undefined ? run.end : isOpen(card, next) ? card.from : card.to);
+    goTo(card === undefined ? run.end : isUnanswered(card, next) ? card.from : card.to);
   });
 }
 
-/** By place and question: a lab that was changed since asks anew. */
-const nameOf = (card: Card, place: number) => `${place + 1} ${card.question}`;
-const isOpen = (card: Card, place: number) =>
-  card.question !== null && guesses.value[nameOf(card, place)] === undefined;
+/** The key includes the question, so that stored guesses do not apply to a lab that has changed since. */
+const guessKey = (card: Card, index: number) => `${index + 1} ${card.question}`;
+const isUnanswered = (card: Card, index: number) =>
+  card.question !== null && guesses.value[guessKey(card, index)] === undefined;
 
-/** Shows the answer. Without a guess, the class has said it aloud. */
+/** Records a guess and reveals the answer. An empty guess means that the question was skipped. */
 function answer(run: Run, at: number, guess: string): void {
-  guesses.value = { ...guesses.value, [nameOf(cards(run)[at], at)]: guess };
-  kept.value = keep(run.lab.name, guesses.value);
-  turnTo(run, at);
+  guesses.value = { ...guesses.value, [guessKey(cards(run)[at], at)]: guess };
+  persisted.value = saveGuesses(run.lab.name, guesses.value);
+  showCard(run, at);
 }
 
-/** What the keys for back and forth do in a lesson; whether there is one. */
-export function turn(forward: boolean): boolean {
-  const [run, at] = [shown.value, place.value];
+/** Handles the previous and next keys. Returns false if no lesson is active. */
+export function navigateLesson(forward: boolean): boolean {
+  const [run, at] = [currentRun.value, cardIndex.value];
   if (run === null || at === null) return false;
   const card = cards(run)[at];
-  if (forward && card !== undefined && isOpen(card, at)) answer(run, at, "");
-  else turnTo(run, forward ? Math.min(cards(run).length, at + 1) : at - 1);
+  if (forward && card !== undefined && isUnanswered(card, at)) answer(run, at, "");
+  else showCard(run, forward ? Math.min(cards(run).length, at + 1) : at - 1);
   return true;
 }
 
 export function Lesson({ run }: { run: Run }) {
-  const at = place.value ?? 0;
+  const at = cardIndex.value ?? 0;
   const all = cards(run);
   const card = all[at];
   const box = useRef<HTMLElement>(null);
-  const open = card !== undefined && isOpen(card, at);
+  const open = card !== undefined && isUnanswered(card, at);
   useLayoutEffect(() => {
-    // Whoever listens hears the question, and no answer looks chosen already.
+    // Focus the question, so that screen readers announce it and no choice looks preselected.
     box.current?.querySelector<HTMLElement>("[tabindex]")?.focus({ preventScroll: true });
   }, [at, open]);
   return (
     <section class="lesson" aria-label="Lesson" ref={box}>
       <h2>
         {card === undefined ? "The end of the lesson" : `Lesson, ${at + 1} of ${all.length}`}
-        <button type="button" onClick={end}>
+        <button type="button" onClick={endLesson}>
           leave it
         </button>
         {at > 0 && (
-          <button type="button" onClick={() => turn(false)}>
+          <button type="button" onClick={() => navigateLesson(false)}>
             back
           </button>
         )}
         {!open && card !== undefined && (
-          <button type="button" class="main" onClick={() => turn(true)}>
+          <button type="button" class="main" onClick={() => navigateLesson(true)}>
             go on
           </button>
         )}
       </h2>
-      {card === undefined ? <Result run={run} /> : <Asked key={at} run={run} card={card} at={at} />}
+      {card === undefined ? <Result run={run} /> : <CardView key={at} run={run} card={card} at={at} />}
     </section>
   );
 }
 
-function Asked({ run, card, at }: { run: Run; card: Card; at: number }) {
-  const guess = guesses.value[nameOf(card, at)];
+function CardView({ run, card, at }: { run: Run; card: Card; at: number }) {
+  const guess = guesses.value[guessKey(card, at)];
   return (
     <div tabIndex={-1}>
       {card.question !== null && <p class="question">{card.question}</p>}
@@ -154,25 +154,27 @@ function Verdict({ card, guess }: { card: Card; guess: string }) {
 }
 
 function Result({ run }: { run: Run }) {
-  const asked = cards(run).flatMap((card, at) =>
-    card.question === null ? [] : [{ ...card, question: card.question, guess: guesses.value[nameOf(card, at)] ?? "" }],
+  const questions = cards(run).flatMap((card, at) =>
+    card.question === null
+      ? []
+      : [{ ...card, question: card.question, guess: guesses.value[guessKey(card, at)] ?? "" }],
   );
-  const marked = asked.filter(({ right, guess }) => right !== null && guess !== "");
+  const marked = questions.filter(({ right, guess }) => right !== null && guess !== "");
   const right = marked.filter(({ right, guess }) => guess === right).length;
-  const again = () => {
+  const restart = () => {
     guesses.value = {};
-    keep(run.lab.name, {});
-    turnTo(run, 0);
+    saveGuesses(run.lab.name, {});
+    showCard(run, 0);
   };
   return (
     <>
       <p class="question">
         {marked.length === 0 ? "That was the lab." : `${right} of ${marked.length} guesses were right.`}
       </p>
-      {!kept.value && <p>This browser keeps nothing for this page: hand in your answers before you close it.</p>}
+      {!persisted.value && <p>This browser keeps nothing for this page: hand in your answers before you close it.</p>}
       <p class="choices">
-        <HandIn run={run} answers={asked} />
-        <button type="button" onClick={again}>
+        <Share run={run} answers={questions} />
+        <button type="button" onClick={restart}>
           begin again
         </button>
       </p>

@@ -1,24 +1,24 @@
-/** What a class has guessed stays in the browser, if the browser keeps anything for this page. */
+/** Persists a lesson's guesses in localStorage, where available. */
 
-/** By the question. */
+/** Guesses keyed by question. */
 export type Guesses = Readonly<Record<string, string>>;
 
-const keyOf = (lab: string) => `highwater lesson ${lab}`;
+const storageKey = (lab: string) => `highwater lesson ${lab}`;
 
-export function guessesOf(lab: string): Guesses {
+export function loadGuesses(lab: string): Guesses {
   try {
-    const kept: unknown = JSON.parse(localStorage.getItem(keyOf(lab)) ?? "{}");
-    const entries = Object.entries(typeof kept === "object" && kept !== null ? kept : {});
+    const stored: unknown = JSON.parse(localStorage.getItem(storageKey(lab)) ?? "{}");
+    const entries = Object.entries(typeof stored === "object" && stored !== null ? stored : {});
     return Object.fromEntries(entries.filter(([, guess]) => typeof guess === "string"));
   } catch {
     return {};
   }
 }
 
-/** Whether they are kept: some browsers keep nothing for a page on a disk. */
-export function keep(lab: string, guesses: Guesses): boolean {
+/** Stores the guesses. Returns false on failure: some browsers have no storage for file: URLs. */
+export function saveGuesses(lab: string, guesses: Guesses): boolean {
   try {
-    localStorage.setItem(keyOf(lab), JSON.stringify(guesses));
+    localStorage.setItem(storageKey(lab), JSON.stringify(guesses));
     return true;
   } catch {
     return false;

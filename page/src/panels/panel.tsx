@@ -1,68 +1,68 @@
-/** A part of a picture. A picture is a few of them, one above the other; each draws from its own upper edge. */
+/** A picture is a vertical stack of panels. Each panel draws relative to its own top edge. */
 
 import type { JSX } from "preact";
-import { type Sheet, shortened, textWidth } from "../picture/sheet.ts";
+import { ellipsize, type Layout, textWidth } from "../picture/layout.ts";
 
 export interface Panel {
   readonly key: string;
   readonly height: number;
-  /** Whether its axis is another one than time. */
-  readonly timeless?: boolean;
-  /** What stays as it is when the playhead moves. */
+  /** True if the horizontal axis shows offsets instead of time. */
+  readonly offsetAxis?: boolean;
+  /** Content that does not depend on the playhead. */
   readonly drawing: JSX.Element;
-  /** What is true at the playhead. */
+  /** Content that shows the state at the playhead. */
   readonly states?: JSX.Element;
 }
 
-interface Named {
-  readonly sheet: Sheet;
+interface NameProps {
+  readonly layout: Layout;
   readonly y: number;
   readonly text: string;
-  /** What is said where there is no room beside the picture. */
+  /** Text for narrow layouts. */
   readonly short?: string;
   readonly size?: number;
-  /** The process whose name it is: pressing it asks what if something happened to it. */
+  /** Name of the process; clicking the label opens its what-if menu. */
   readonly who?: string;
 }
 
-/** A name beside a row. A long one is written smaller. */
-export function Name({ sheet, y, text, short, size = 1.15, who }: Named) {
-  if (sheet.narrow) {
+/** Label to the left of a row. Long names use a smaller font. */
+export function Name({ layout, y, text, short, size = 1.15, who }: NameProps) {
+  if (layout.narrow) {
     return (
-      <text class="strong" data-who={who} x={0} y={y} font-size={sheet.em * Math.min(1, size)}>
+      <text class="strong" data-who={who} x={0} y={y} font-size={layout.em * Math.min(1, size)}>
         {short ?? text}
       </text>
     );
   }
-  const room = sheet.x0 - sheet.em * 0.6;
-  const fits = Math.min(1, Math.max(0.75, room / textWidth(text, sheet.em * size, true)));
+  const space = layout.x0 - layout.em * 0.6;
+  const fits = Math.min(1, Math.max(0.75, space / textWidth(text, layout.em * size, true)));
   return (
-    <text class="strong" data-who={who} x={0} y={y} font-size={sheet.em * size * fits}>
-      {shortened(text, room, sheet.em * size * fits, true)}
+    <text class="strong" data-who={who} x={0} y={y} font-size={layout.em * size * fits}>
+      {ellipsize(text, space, layout.em * size * fits, true)}
     </text>
   );
 }
 
-interface Stated {
-  readonly sheet: Sheet;
+interface StateProps {
+  readonly layout: Layout;
   readonly y: number;
   readonly state: string;
   readonly bad: boolean;
-  readonly under: string;
+  readonly detail: string;
 }
 
-/** How a row stands at the playhead, at its right end. */
-export function State({ sheet, y, state, bad, under }: Stated) {
-  if (sheet.narrow) return null;
-  const x = sheet.x1 + sheet.em * 1.7;
-  const room = sheet.width - x;
+/** State of a row at the playhead, shown to its right. */
+export function State({ layout, y, state, bad, detail }: StateProps) {
+  if (layout.narrow) return null;
+  const x = layout.x1 + layout.em * 1.7;
+  const space = layout.width - x;
   return (
     <>
-      <text class={`strong ${bad ? "bad" : ""}`} x={x} y={y} font-size={sheet.em * 1.26}>
-        {shortened(state, room, sheet.em * 1.26, true)}
+      <text class={`strong ${bad ? "bad" : ""}`} x={x} y={y} font-size={layout.em * 1.26}>
+        {ellipsize(state, space, layout.em * 1.26, true)}
       </text>
-      <text class="soft" x={x} y={y + sheet.em * 1.37}>
-        {shortened(under, room, sheet.em)}
+      <text class="soft" x={x} y={y + layout.em * 1.37}>
+        {ellipsize(detail, space, layout.em)}
       </text>
     </>
   );

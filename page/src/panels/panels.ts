@@ -1,34 +1,34 @@
-/** Which parts a picture has. */
+/** Selects the panels of a picture. */
 
-import type { Sheet } from "../picture/sheet.ts";
+import type { Layout } from "../picture/layout.ts";
 import type { Run } from "../run/run.ts";
 import type { Subject } from "../run/subject.ts";
-import { undecidedPanel, unreadPanel, waitsPanels } from "./curve.tsx";
+import { pendingPanels, undecidedPanel, unreadPanel } from "./curve.tsx";
 import { isrPanel, smallIsrPanel } from "./isr.tsx";
 import { logsPanel, transactionsPanel } from "./logs.tsx";
 import { ownersPanel } from "./owners.tsx";
 import type { Panel } from "./panel.tsx";
 import { quorumPanel } from "./quorum.tsx";
 
-export function panelsOf(run: Run, subject: Subject, sheet: Sheet): Panel[] {
+export function panelsOf(run: Run, subject: Subject, layout: Layout): Panel[] {
   if (subject.kind === "group") {
     const group = run.groups.find(({ name }) => name === subject.group);
-    return group === undefined ? [] : [ownersPanel(run, group, sheet), unreadPanel(run, group, sheet)];
+    return group === undefined ? [] : [ownersPanel(run, group, layout), unreadPanel(run, group, layout)];
   }
   if (subject.kind === "quorum") {
-    // What the brokers do meanwhile: without a controller, nobody takes a dead one out of the ISR.
+    // Show the ISR too: without an active controller, a dead broker stays in it.
     return [
-      quorumPanel(run, sheet),
-      ...run.partitions.slice(0, 1).map((partition) => smallIsrPanel(run, partition, sheet)),
+      quorumPanel(run, layout),
+      ...run.partitions.slice(0, 1).map((partition) => smallIsrPanel(run, partition, layout)),
     ];
   }
   const partition = run.partitions[subject.partition];
   switch (subject.kind) {
     case "isr":
-      return [isrPanel(run, partition, sheet), ...waitsPanels(run, partition, sheet)];
+      return [isrPanel(run, partition, layout), ...pendingPanels(run, partition, layout)];
     case "logs":
-      return [logsPanel(run, partition, sheet), smallIsrPanel(run, partition, sheet)];
+      return [logsPanel(run, partition, layout), smallIsrPanel(run, partition, layout)];
     case "transactions":
-      return [transactionsPanel(run, partition, sheet), undecidedPanel(run, partition, sheet)];
+      return [transactionsPanel(run, partition, layout), undecidedPanel(run, partition, layout)];
   }
 }

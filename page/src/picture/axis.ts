@@ -1,77 +1,76 @@
 /**
- * An elastic axis. The decisive half second of a run of a minute would be a sliver on a linear axis. So the stretches
- * between turning points get a width by how much happens in them, and within a stretch the axis is linear. The picture
- * shows the true axis beneath it.
+ * A piecewise linear axis. On a linear axis, the decisive half second of a one-minute run would be a sliver, so each
+ * interval between breakpoints gets a width by its importance. The picture shows linear time beneath it.
  */
 
 export interface Axis {
-  /** The places where the scale changes, both ends included, as values of the true axis. */
+  /** Values at which the scale changes, including both ends. */
   readonly knots: readonly number[];
-  /** Where a value lies: 0 is the left end and 1 the right one. */
-  place(value: number): number;
-  /** The value at a place. */
-  value(place: number): number;
+  /** Maps a value to a position from 0 (left) to 1 (right). */
+  position(value: number): number;
+  /** Inverse of `position`. */
+  value(position: number): number;
 }
 
-export interface Stretch {
+export interface Interval {
   readonly from: number;
   readonly to: number;
 }
 
-export interface Elastic {
+export interface AxisOptions {
   readonly from: number;
   readonly to: number;
-  /** Turning points, in any order. */
-  readonly turns: readonly number[];
-  /** More turning points than this would leave no room for any of them. */
-  readonly most: number;
-  /** A length that is short for a person: longer stretches get more room, but not in proportion. */
+  /** Candidate breakpoints, in any order. */
+  readonly breakpoints: readonly number[];
+  /** Maximum number of breakpoints to keep. */
+  readonly max: number;
+  /** Reference length: the width of longer intervals grows logarithmically. */
   readonly short: number;
-  /** How interesting a stretch is: its width is multiplied by it. */
-  weight(stretch: Stretch): number;
+  /** Returns the factor by which an interval's width is multiplied. */
+  weight(interval: Interval): number;
 }
 
-export function elasticAxis(elastic: Elastic): Axis {
-  const { from, to, short } = elastic;
-  const knots = [from, ...chosenTurns(elastic), Math.max(to, from + 1)];
-  const places = [0];
+export function elasticAxis(options: AxisOptions): Axis {
+  const { from, to, short } = options;
+  const knots = [from, ...selectBreakpoints(options), Math.max(to, from + 1)];
+  const positions = [0];
   for (let i = 1; i < knots.length; i++) {
-    const stretch = { from: knots[i - 1], to: knots[i] };
-    const long = 1 + 0.35 * Math.log2(1 + (stretch.to - stretch.from) / short);
-    places.push(places[i - 1] + long * elastic.weight(stretch));
+    const interval = { from: knots[i - 1], to: knots[i] };
+    const long = 1 + 0.35 * Math.log2(1 + (interval.to - interval.from) / short);
+    positions.push(positions[i - 1] + long * options.weight(interval));
   }
-  const whole = places[places.length - 1];
-  const shares = places.map((place) => place / whole);
+  const total = positions[positions.length - 1];
+  const fractions = positions.map((position) => position / total);
   return {
     knots,
-    place: (value) => between(knots, shares, value),
-    value: (place) => between(shares, knots, place),
+    position: (value) => interpolate(knots, fractions, value),
+    value: (position) => interpolate(fractions, knots, position),
   };
 }
 
-/** The turning points inside the axis. While there are too many, the one goes that is nearest to its neighbours. */
-function chosenTurns({ from, to, turns, most }: Elastic): number[] {
+/** Selects the breakpoints inside the axis, dropping the one closest to a neighbour until at most `max` remain. */
+function selectBreakpoints({ from, to, breakpoints, max }: AxisOptions): number[] {
   const near = (to - from) / 2000;
   const chosen: number[] = [];
-  for (const turn of [...turns].sort((a, b) => a - b)) {
-    if (turn - (chosen.at(-1) ?? from) > near && to - turn > near) chosen.push(turn);
+  for (const point of [...breakpoints].sort((a, b) => a - b)) {
+    if (point - (chosen.at(-1) ?? from) > near && to - point > near) chosen.push(point);
   }
-  while (chosen.length > most) {
-    let least = 0;
-    let room = Number.POSITIVE_INFINITY;
-    chosen.forEach((turn, place) => {
-      const gap = Math.min(turn - (chosen[place - 1] ?? from), (chosen[place + 1] ?? to) - turn);
-      if (gap < room) [least, room] = [place, gap];
+  while (chosen.length > max) {
+    let closest = 0;
+    let minGap = Number.POSITIVE_INFINITY;
+    chosen.forEach((point, position) => {
+      const gap = Math.min(point - (chosen[position - 1] ?? from), (chosen[position + 1] ?? to) - point);
+      if (gap < minGap) [closest, minGap] = [position, gap];
     });
-    chosen.splice(least, 1);
+    chosen.splice(closest, 1);
   }
   return chosen;
 }
 
-/** Leads a value from one ascending scale to another, in straight lines between the knots. */
-function between(given: readonly number[], wanted: readonly number[], value: number): number {
-  let place = 1;
-  while (place < given.length - 1 && value >= given[place]) place++;
-  const share = (value - given[place - 1]) / (given[place] - given[place - 1]);
-  return wanted[place - 1] + Math.min(1, Math.max(0, share)) * (wanted[place] - wanted[place - 1]);
+/** Maps a value from one ascending scale to another by linear interpolation. */
+function interpolate(source: readonly number[], target: readonly number[], value: number): number {
+  let position = 1;
+  while (position < source.length - 1 && value >= source[position]) position++;
+  const fraction = (value - source[position - 1]) / (source[position] - source[position - 1]);
+  return target[position - 1] + Math.min(1, Math.max(0, fraction)) * (target[position] - target[position - 1]);
 }

@@ -1,52 +1,52 @@
-/** A message that is followed: on the row of each broker that has it, for as long as it has it. All else fades. */
+/** Overlay for a followed message: marks each broker's row while its log contains the message. */
 
-import { rowsPlace } from "../panels/isr.tsx";
-import { epochOf } from "../run/journey.ts";
-import { stays } from "../run/logs.ts";
+import { rowGeometry } from "../panels/isr.tsx";
+import { presenceInLog } from "../run/logs.ts";
 import { NEVER } from "../run/messages.ts";
+import { brokerRows } from "../run/replica-state.ts";
 import type { Run } from "../run/run.ts";
-import { rowsOf } from "../run/standing.ts";
 import type { Subject } from "../run/subject.ts";
-import { message } from "../view/state.ts";
+import { epochOf } from "../run/trace.ts";
+import { followedMessage } from "../view/state.ts";
+import type { Layout } from "./layout.ts";
 import { Cross } from "./ribbon.tsx";
-import type { Sheet } from "./sheet.ts";
 
-interface Place {
+interface Props {
   readonly run: Run;
   readonly subject: Subject;
-  readonly sheet: Sheet;
+  readonly layout: Layout;
 }
 
-export function Follow({ run, subject, sheet }: Place) {
-  const place = message.value;
-  if (place === null || subject.kind !== "isr" || run.messages.partition[place] !== subject.partition) return null;
-  const { em } = sheet;
+export function Follow({ run, subject, layout }: Props) {
+  const index = followedMessage.value;
+  if (index === null || subject.kind !== "isr" || run.messages.partition[index] !== subject.partition) return null;
+  const { em } = layout;
   const partition = run.partitions[subject.partition];
-  const { head, row } = rowsPlace(partition, sheet);
-  const offset = run.messages.offset[place];
-  const epoch = epochOf(run, place);
-  const acked = run.messages.acked[place];
+  const { head, row } = rowGeometry(partition, layout);
+  const offset = run.messages.offset[index];
+  const epoch = epochOf(run, index);
+  const acked = run.messages.acked[index];
   return (
     <g>
-      {rowsOf(run, partition, sheet.beside).map((broker, order) => {
+      {brokerRows(run, partition, layout.compared).map((broker, order) => {
         const log = run.logs.find((log) => log.broker === broker && log.partition === partition.index);
         const y = head + (order + 0.5) * row;
-        return (log === undefined || epoch === null ? [] : stays(log, offset, epoch)).map(({ from, to }) => (
+        return (log === undefined || epoch === null ? [] : presenceInLog(log, offset, epoch)).map(({ from, to }) => (
           <g key={`${broker} ${from}`}>
             <path
               class="follow"
-              d={`M${sheet.x(from)} ${y}H${to === null ? sheet.x1 : sheet.x(to)}`}
+              d={`M${layout.x(from)} ${y}H${to === null ? layout.x1 : layout.x(to)}`}
               stroke-width={em * 0.8}
             />
-            <circle class="follow-dot" cx={sheet.x(from)} cy={y} r={em * 0.6} />
-            {to !== null && <Cross x={sheet.x(to)} y={y} size={em * 0.6} />}
+            <circle class="follow-dot" cx={layout.x(from)} cy={y} r={em * 0.6} />
+            {to !== null && <Cross x={layout.x(to)} y={y} size={em * 0.6} />}
           </g>
         ));
       })}
       {acked !== NEVER && (
         <path
           class="mark"
-          d={`M${sheet.x(acked)} ${head}v${row * partition.brokers.length}`}
+          d={`M${layout.x(acked)} ${head}v${row * partition.brokers.length}`}
           stroke-width={em / 6}
           stroke-dasharray="4 4"
         />

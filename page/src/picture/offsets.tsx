@@ -1,36 +1,36 @@
-/** The axis of a log: offsets from its start to its end, with room for what is short, and their numbers above it. */
+/** The offset axis of a log, stretched so that short ranges stay visible, and its labels. */
 
-import { count } from "../run/words.ts";
+import { formatCount } from "../run/format.ts";
 import { elasticAxis } from "./axis.ts";
-import type { Sheet } from "./sheet.ts";
+import type { Layout } from "./layout.ts";
 
-interface Log {
+interface OffsetAxisOptions {
   readonly end: number;
-  /** Offsets at which something begins or ends. */
-  readonly turns: readonly number[];
-  /** How much room a stretch gets, beside others. */
-  readonly weight?: (stretch: { from: number; to: number }) => number;
+  /** Offsets at which a range starts or ends. */
+  readonly breakpoints: readonly number[];
+  /** Relative width of an interval. */
+  readonly weight?: (interval: { from: number; to: number }) => number;
 }
 
-/** Where an offset lies on the sheet, and the offsets that get a number. */
-export function offsetAxis({ x0, x1, em }: Sheet, { end, turns, weight = () => 1 }: Log) {
-  const most = Math.floor((x1 - x0) / (4 * em));
-  const axis = elasticAxis({ from: 0, to: end, turns: [...turns], most, short: end / 10, weight });
-  return { knots: axis.knots, x: (offset: number) => Math.round(x0 + axis.place(offset) * (x1 - x0)) };
+/** Returns the mapping from offset to x coordinate, and the offsets to label. */
+export function offsetAxis({ x0, x1, em }: Layout, { end, breakpoints, weight = () => 1 }: OffsetAxisOptions) {
+  const max = Math.floor((x1 - x0) / (4 * em));
+  const axis = elasticAxis({ from: 0, to: end, breakpoints: [...breakpoints], max, short: end / 10, weight });
+  return { knots: axis.knots, x: (offset: number) => Math.round(x0 + axis.position(offset) * (x1 - x0)) };
 }
 
 export function OffsetNumbers({ axis, y }: { axis: ReturnType<typeof offsetAxis>; y: number }) {
   const last = axis.knots.length - 1;
   return (
     <>
-      {axis.knots.map((offset, place) => (
+      {axis.knots.map((offset, index) => (
         <text
           key={offset}
-          class={`soft ${place === 0 ? "" : place === last ? "end" : "middle"}`}
+          class={`soft ${index === 0 ? "" : index === last ? "end" : "middle"}`}
           x={axis.x(offset)}
           y={y}
         >
-          {count(offset)}
+          {formatCount(offset)}
         </text>
       ))}
     </>

@@ -1,36 +1,36 @@
-/** Who reads which partition of a group, over time. */
+/** Draws a consumer group's partition assignment over time. */
 
 import type { Group, Run } from "../run/run.ts";
 import { ownerSpans } from "../run/subject.ts";
+import { firstFitting, type Layout, textWidth } from "./layout.ts";
 import { Cross } from "./ribbon.tsx";
-import { fitting, type Sheet, textWidth } from "./sheet.ts";
 
-interface Place {
+interface Props {
   readonly run: Run;
   readonly group: Group;
-  readonly sheet: Sheet;
+  readonly layout: Layout;
   readonly top: number;
   readonly row: number;
 }
 
-export function Owners({ run, group, sheet, top, row }: Place) {
-  const { em } = sheet;
+export function Owners({ run, group, layout, top, row }: Props) {
+  const { em } = layout;
   const gap = em * 0.4;
   return (
     <g>
-      {group.partitions.map((partition, place) => {
+      {group.partitions.map((partition, index) => {
         const spans = ownerSpans(run, group.name, partition);
-        const y = top + place * row;
+        const y = top + index * row;
         return spans.map(({ from, to, value }, order) => {
-          const [x0, x1] = [sheet.x(from), sheet.x(to)];
+          const [x0, x1] = [layout.x(from), layout.x(to)];
           const middle = (x0 + x1) / 2;
           const reads = value.reads && value.owner !== null;
-          const words = reads ? [value.owner ?? ""] : value.idle ? ["nobody reads", "nobody"] : ["no member"];
-          const size = reads && fitting(words, x1 - x0 - em * 0.8, em, true) === null ? em * 0.75 : em;
-          const text = row < em * 2 ? null : fitting(words, x1 - x0 - em * (reads ? 0.8 : 2), size, true);
+          const labels = reads ? [value.owner ?? ""] : value.idle ? ["nobody reads", "nobody"] : ["no member"];
+          const size = reads && firstFitting(labels, x1 - x0 - em * 0.8, em, true) === null ? em * 0.75 : em;
+          const text = row < em * 2 ? null : firstFitting(labels, x1 - x0 - em * (reads ? 0.8 : 2), size, true);
           const other = group.members.indexOf(value.owner ?? "") % 2 === 1;
           const width = text === null ? 0 : textWidth(text, size, true) + 1.6 * em;
-          const falls = value.idle && value.owner !== null && spans[order - 1]?.value.owner === value.owner;
+          const ownerFailed = value.idle && value.owner !== null && spans[order - 1]?.value.owner === value.owner;
           return (
             <g key={`${partition} ${from}`}>
               <rect
@@ -60,7 +60,7 @@ export function Owners({ run, group, sheet, top, row }: Place) {
                   {text}
                 </text>
               )}
-              {falls && <Cross x={x0} y={y + row / 2} size={em * 0.58} />}
+              {ownerFailed && <Cross x={x0} y={y + row / 2} size={em * 0.58} />}
             </g>
           );
         });

@@ -1,54 +1,54 @@
-/** The picture of a run: rows, what clients wait for, and time, with one playhead through all of it. */
+/** The picture of a run: a stack of panels and a time scale, crossed by one playhead. */
 
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { Panel } from "../panels/panel.tsx";
 import { panelsOf } from "../panels/panels.ts";
 import type { Run } from "../run/run.ts";
-import { isRestless, type Subject, turnsOf } from "../run/subject.ts";
-import { covered, goTo, message, moments, parted, playing, projector, time } from "../view/state.ts";
+import { breakpointsOf, isAbnormal, type Subject } from "../run/subject.ts";
+import { covered, divergence, followedMessage, goTo, moments, playing, projector, time } from "../view/state.ts";
 import { elasticAxis } from "./axis.ts";
 import { Follow } from "./follow.tsx";
-import { Durations, Slants, trueX } from "./scale.tsx";
-import { type Sheet, sheetOf } from "./sheet.ts";
+import { createLayout, type Layout } from "./layout.ts";
+import { Durations, linearX, ScaleConnectors } from "./scale.tsx";
 
-interface Shown {
+interface PictureProps {
   readonly run: Run;
   readonly subject: Subject;
-  /** Another run with which it is compared: then both have one axis. */
-  readonly beside?: Run | null;
-  /** What lies beneath the picture. Without it, there is no scale of true time either. */
-  children?(sheet: Sheet): ComponentChildren;
+  /** A run to compare with; both then share one axis. */
+  readonly compared?: Run | null;
+  /** Renders the controls beneath the picture. If absent, the linear time scale is omitted too. */
+  children?(layout: Layout): ComponentChildren;
 }
 
-export function Picture({ run, subject, beside = null, children }: Shown) {
+export function Picture({ run, subject, compared = null, children }: PictureProps) {
   const box = useRef<HTMLDivElement>(null);
   const { width, em } = useSize(box, projector.value);
-  const sheet = useMemo(
-    () => sheetOf(width, em, axisFor(beside === null ? [run] : [run, beside], subject, width / em), beside),
-    [run, beside, subject, width, em],
+  const layout = useMemo(
+    () => createLayout(width, em, axisFor(compared === null ? [run] : [run, compared], subject, width / em), compared),
+    [run, compared, subject, width, em],
   );
   return (
     <div class="picture" ref={box}>
-      {width > 0 && <Drawing run={run} subject={subject} sheet={sheet} scaled={children !== undefined} />}
-      {width > 0 && children?.(sheet)}
+      {width > 0 && <Drawing run={run} subject={subject} layout={layout} showTimeScale={children !== undefined} />}
+      {width > 0 && children?.(layout)}
     </div>
   );
 }
 
-/** One axis for one run, or for several that are compared. */
-export function axisFor(runs: readonly Run[], subject: Subject, room: number) {
+/** Builds the time axis shared by the given runs. */
+export function axisFor(runs: readonly Run[], subject: Subject, space: number) {
   return elasticAxis({
     from: 0,
     to: Math.max(...runs.map(({ end }) => end)),
-    turns: runs.flatMap((run) => turnsOf(run, subject)),
-    most: Math.max(3, Math.floor(room / 6)),
+    breakpoints: runs.flatMap((run) => breakpointsOf(run, subject)),
+    max: Math.max(3, Math.floor(space / 6)),
     short: 100_000,
-    weight: ({ from, to }) => (runs.some((run) => isRestless(run, subject, (from + to) / 2)) ? 1.3 : 0.6),
+    weight: ({ from, to }) => (runs.some((run) => isAbnormal(run, subject, (from + to) / 2)) ? 1.3 : 0.6),
   });
 }
 
-/** The room for the picture, and the size of its letters. */
+/** Tracks the width and font size of the picture's container. */
 function useSize(box: { current: HTMLDivElement | null }, mode: boolean): { width: number; em: number } {
   const [size, setSize] = useState({ width: 0, em: 16 });
   useLayoutEffect(() => {
@@ -64,20 +64,19 @@ function useSize(box: { current: HTMLDivElement | null }, mode: boolean): { widt
   return size;
 }
 
-interface Drawn {
+interface DrawingProps {
   readonly run: Run;
   readonly subject: Subject;
-  readonly sheet: Sheet;
-  /** Whether true time is shown beneath. */
-  readonly scaled: boolean;
+  readonly layout: Layout;
+  readonly showTimeScale: boolean;
 }
 
-function Drawing({ run, subject, sheet, scaled }: Drawn) {
-  const { em } = sheet;
-  const panels = useMemo(() => placed(panelsOf(run, subject, sheet)), [run, subject, sheet]);
-  const scale = { top: panels.bottom + em * (scaled ? 2.1 : 0.5), height: scaled ? em * 2.2 : 0 };
+function Drawing({ run, subject, layout, showTimeScale }: DrawingProps) {
+  const { em } = layout;
+  const panels = useMemo(() => stackPanels(panelsOf(run, subject, layout)), [run, subject, layout]);
+  const scale = { top: panels.bottom + em * (showTimeScale ? 2.1 : 0.5), height: showTimeScale ? em * 2.2 : 0 };
   const height = scale.top + scale.height;
-  const still = useMemo(
+  const staticContent = useMemo(
     () => (
       <g>
         {panels.all.map(({ panel, top }) => (
@@ -85,20 +84,20 @@ function Drawing({ run, subject, sheet, scaled }: Drawn) {
             {panel.drawing}
           </g>
         ))}
-        {scaled && <Durations sheet={sheet} y={panels.bottom + em * 1.5} />}
-        {scaled && <Slants sheet={sheet} {...scale} />}
+        {showTimeScale && <Durations layout={layout} y={panels.bottom + em * 1.5} />}
+        {showTimeScale && <ScaleConnectors layout={layout} {...scale} />}
       </g>
     ),
-    [panels, sheet],
+    [panels, layout],
   );
-  const timely = panels.all.find(({ panel }) => !panel.timeless);
+  const firstTimePanel = panels.all.find(({ panel }) => !panel.offsetAxis);
   return (
-    <svg width={sheet.width} height={height} aria-hidden="true" {...scrubbing(sheet)}>
-      <g class={message.value === null ? "" : "faded"}>{still}</g>
-      <Follow run={run} subject={subject} sheet={sheet} />
-      {sheet.beside !== null && <Parting sheet={sheet} bottom={scale.top} />}
-      {covered.value && <Veil sheet={sheet} height={height} />}
-      <Playhead sheet={sheet} top={(timely?.top ?? 0) + em * 0.3} bend={scale.top} bottom={height} />
+    <svg width={layout.width} height={height} aria-hidden="true" {...scrubHandlers(layout)}>
+      <g class={followedMessage.value === null ? "" : "faded"}>{staticContent}</g>
+      <Follow run={run} subject={subject} layout={layout} />
+      {layout.compared !== null && <DivergenceMark layout={layout} bottom={scale.top} />}
+      {covered.value && <FutureCover layout={layout} height={height} />}
+      <Playhead layout={layout} top={(firstTimePanel?.top ?? 0) + em * 0.3} bend={scale.top} bottom={height} />
       {panels.all.map(({ panel, top }) => (
         <g key={panel.key} transform={`translate(0 ${top})`}>
           {panel.states}
@@ -108,14 +107,14 @@ function Drawing({ run, subject, sheet, scaled }: Drawn) {
   );
 }
 
-/** Where two runs that are compared begin to differ. */
-function Parting({ sheet, bottom }: { sheet: Sheet; bottom: number }) {
-  if (parted.value === null) return null;
-  const d = `M${sheet.x(parted.value)} 0V${bottom}`;
-  return <path class="mark" d={d} stroke-width={sheet.em / 6} stroke-dasharray="2 5" />;
+/** Marks the time at which two compared runs diverge. */
+function DivergenceMark({ layout, bottom }: { layout: Layout; bottom: number }) {
+  if (divergence.value === null) return null;
+  const d = `M${layout.x(divergence.value)} 0V${bottom}`;
+  return <path class="mark" d={d} stroke-width={layout.em / 6} stroke-dasharray="2 5" />;
 }
 
-function placed(panels: readonly Panel[]) {
+function stackPanels(panels: readonly Panel[]) {
   let bottom = 0;
   const all = panels.map((panel) => {
     const top = bottom;
@@ -125,14 +124,14 @@ function placed(panels: readonly Panel[]) {
   return { all, bottom };
 }
 
-function Veil({ sheet, height }: { sheet: Sheet; height: number }) {
-  // What happens now stays in sight.
-  const x = sheet.x(time.value) + sheet.em * 0.75;
+function FutureCover({ layout, height }: { layout: Layout; height: number }) {
+  // Leave events at the playhead visible.
+  const x = layout.x(time.value) + layout.em * 0.75;
   return (
     <g>
-      <rect class="veil" x={x} y={0} width={Math.max(0, sheet.x1 - x + 4)} height={height} />
-      {sheet.x1 - x > sheet.em * 4 && (
-        <text class="strong middle soft" x={(x + sheet.x1) / 2} y={height / 2} font-size={sheet.em * 3}>
+      <rect class="veil" x={x} y={0} width={Math.max(0, layout.x1 - x + 4)} height={height} />
+      {layout.x1 - x > layout.em * 4 && (
+        <text class="strong middle soft" x={(x + layout.x1) / 2} y={height / 2} font-size={layout.em * 3}>
           ?
         </text>
       )}
@@ -140,31 +139,31 @@ function Veil({ sheet, height }: { sheet: Sheet; height: number }) {
   );
 }
 
-function Playhead({ sheet, top, bend, bottom }: { sheet: Sheet; top: number; bend: number; bottom: number }) {
-  // A change at this moment has happened already: the line stands behind it, so that both can be seen.
-  const x = sheet.x(time.value) + sheet.em * 0.32;
-  const d = `M${x} ${top}V${bend}${bottom > bend ? `L${trueX(sheet, time.value)} ${bottom}` : ""}`;
+function Playhead({ layout, top, bend, bottom }: { layout: Layout; top: number; bend: number; bottom: number }) {
+  // Draw the line slightly to the right, so that it does not hide a change at this instant.
+  const x = layout.x(time.value) + layout.em * 0.32;
+  const d = `M${x} ${top}V${bend}${bottom > bend ? `L${linearX(layout, time.value)} ${bottom}` : ""}`;
   return (
     <>
-      <path class="playhead-halo" d={d} stroke-width={sheet.em * 0.4} />
-      <path class="playhead" d={d} stroke-width={sheet.em * 0.14} />
+      <path class="playhead-halo" d={d} stroke-width={layout.em * 0.4} />
+      <path class="playhead" d={d} stroke-width={layout.em * 0.14} />
     </>
   );
 }
 
-/** Drawing a finger or the mouse over the picture moves the playhead; it catches at decisive moments. */
-function scrubbing(sheet: Sheet) {
+/** Pointer handlers that drag the playhead and snap it to key moments. */
+function scrubHandlers(layout: Layout) {
   const move = (event: PointerEvent) => {
     const svg = event.currentTarget as SVGSVGElement;
     const x = event.clientX - svg.getBoundingClientRect().left;
-    const near = moments.value.filter((at) => Math.abs(sheet.x(at) - x) < sheet.em * 0.5);
+    const near = moments.value.filter((at) => Math.abs(layout.x(at) - x) < layout.em * 0.5);
     playing.value = false;
-    goTo(near.at(-1) ?? sheet.axis.value((x - sheet.x0) / (sheet.x1 - sheet.x0)));
+    goTo(near.at(-1) ?? layout.axis.value((x - layout.x0) / (layout.x1 - layout.x0)));
   };
   return {
     onPointerDown: (event: PointerEvent) => {
       const x = event.clientX - (event.currentTarget as SVGSVGElement).getBoundingClientRect().left;
-      if (event.button !== 0 || x < sheet.x0 - sheet.em || x > sheet.x1 + sheet.em) return;
+      if (event.button !== 0 || x < layout.x0 - layout.em || x > layout.x1 + layout.em) return;
       (event.currentTarget as SVGSVGElement).setPointerCapture(event.pointerId);
       move(event);
     },

@@ -1,17 +1,17 @@
-/** True time beneath the elastic one, and the playhead that joins them. */
+/** The linear time scale beneath the elastic axis. */
 
-import { lasting } from "../run/words.ts";
-import { fitting, type Sheet } from "./sheet.ts";
+import { formatDuration } from "../run/format.ts";
+import { firstFitting, type Layout } from "./layout.ts";
 
-/** How long each stretch takes, written where it lies. */
-export function Durations({ sheet, y }: { sheet: Sheet; y: number }) {
-  const { knots } = sheet.axis;
+/** Labels each interval with its duration. */
+export function Durations({ layout, y }: { layout: Layout; y: number }) {
+  const { knots } = layout.axis;
   return (
     <g>
-      {knots.slice(1).map((to, place) => {
-        const [x0, x1] = [sheet.x(knots[place]), sheet.x(to)];
-        const text = lasting(to - knots[place]);
-        return fitting([text], x1 - x0 - 6, sheet.em) === null ? null : (
+      {knots.slice(1).map((to, index) => {
+        const [x0, x1] = [layout.x(knots[index]), layout.x(to)];
+        const text = formatDuration(to - knots[index]);
+        return firstFitting([text], x1 - x0 - 6, layout.em) === null ? null : (
           <text key={to} class="soft middle" x={(x0 + x1) / 2} y={y}>
             {text}
           </text>
@@ -21,18 +21,18 @@ export function Durations({ sheet, y }: { sheet: Sheet; y: number }) {
   );
 }
 
-/** Lines from where a moment lies in the picture to where it lies in true time. */
-export function Slants({ sheet, top, height }: { sheet: Sheet; top: number; height: number }) {
-  const lines = sheet.axis.knots.map((at) => `M${sheet.x(at)} ${top}L${trueX(sheet, at)} ${top + height}`);
+/** Connects each knot of the elastic axis to its position on the linear scale. */
+export function ScaleConnectors({ layout, top, height }: { layout: Layout; top: number; height: number }) {
+  const lines = layout.axis.knots.map((at) => `M${layout.x(at)} ${top}L${linearX(layout, at)} ${top + height}`);
   return (
     <>
-      <path class="slants" d={lines.join("")} stroke-width={sheet.em / 10} />
-      <path class="track" d={`M${sheet.x0} ${top + height}H${sheet.x1}`} stroke-width={sheet.em / 6.5} />
+      <path class="slants" d={lines.join("")} stroke-width={layout.em / 10} />
+      <path class="track" d={`M${layout.x0} ${top + height}H${layout.x1}`} stroke-width={layout.em / 6.5} />
     </>
   );
 }
 
-export function trueX(sheet: Sheet, at: number): number {
-  const end = sheet.axis.knots[sheet.axis.knots.length - 1];
-  return sheet.x0 + (at / end) * (sheet.x1 - sheet.x0);
+export function linearX(layout: Layout, at: number): number {
+  const end = layout.axis.knots[layout.axis.knots.length - 1];
+  return layout.x0 + (at / end) * (layout.x1 - layout.x0);
 }

@@ -1,36 +1,35 @@
-/** "Why?": from a fact back through what brought it about. */
+/** Builds the "Why?" chain by following a fact's causes. */
 
+import { formatCount, formatDuration, formatTime } from "./format.ts";
 import { brokerName, type Fact, type Run } from "./run.ts";
 import type { Micros } from "./spans.ts";
 import type { Subject } from "./subject.ts";
-import { count, exactly, lasting } from "./words.ts";
 
-export interface Link {
+export interface CauseLink {
   readonly fact: Fact;
-  /** The fact in a few words. */
+  /** Short description of the fact. */
   readonly word: string;
-  /** When it was, or how long it took. */
+  /** Formatted time or duration. */
   readonly when: string;
 }
 
-/** More links than this are no answer. */
-const LONGEST = 7;
+const MAX_CHAIN_LENGTH = 7;
 
-/** The last thing that happened to a subject, and its causes, the nearest first. */
-export function chainOf(run: Run, subject: Subject, at: Micros): Link[] {
-  const chain: Link[] = [];
+/** Returns the subject's latest change followed by its causes, nearest first. */
+export function causeChain(run: Run, subject: Subject, at: Micros): CauseLink[] {
+  const chain: CauseLink[] = [];
   let fact = changeAt(run, subject, at);
   while (
     fact !== undefined &&
     fact.kind !== "step" &&
-    chain.length < LONGEST &&
+    chain.length < MAX_CHAIN_LENGTH &&
     !chain.some((link) => link.fact === fact)
   ) {
-    chain.push({ fact, word: wordOf(run, fact), when: exactly(fact.at) });
+    chain.push({ fact, word: describeFact(run, fact), when: formatTime(fact.at) });
     const cause: Fact | undefined = fact.cause === null ? undefined : run.facts[fact.cause];
-    if (isSilence(fact) && cause !== undefined) {
-      chain.push({ fact: cause, word: "no heartbeat", when: `for ${lasting(fact.at - cause.at)}` });
-      chain.push({ fact: cause, word: wordOf(run, cause), when: exactly(cause.at) });
+    if (isSessionExpiry(fact) && cause !== undefined) {
+      chain.push({ fact: cause, word: "no heartbeat", when: `for ${formatDuration(fact.at - cause.at)}` });
+      chain.push({ fact: cause, word: describeFact(run, cause), when: formatTime(cause.at) });
       fact = cause.cause === null ? undefined : run.facts[cause.cause];
     } else {
       fact = cause;
@@ -39,16 +38,16 @@ export function chainOf(run: Run, subject: Subject, at: Micros): Link[] {
   return chain;
 }
 
-/** The last change. Of several at one moment, that of the subject itself counts, and not that of a broker. */
+/** Returns the latest change. Within one millisecond, a change of the subject wins over a process event. */
 function changeAt(run: Run, subject: Subject, at: Micros): Fact | undefined {
   const known = run.facts.filter((fact) => fact.at <= at && fact.at > 0 && concerns(run, subject, fact));
   const last = known.at(-1);
   return known.findLast((fact) => last !== undefined && fact.kind !== "process" && fact.at > last.at - 1000) ?? last;
 }
 
-/** Whether somebody was given up because nothing was heard of them. */
-function isSilence({ kind, told }: Fact): boolean {
-  return kind === "fenced" ? told.reason === "SessionExpired" : kind === "left" && /expired/.test(told.why ?? "");
+/** True if the fact is a broker or member session expiring after missed heartbeats. */
+function isSessionExpiry({ kind, raw }: Fact): boolean {
+  return kind === "fenced" ? raw.reason === "SessionExpired" : kind === "left" && /expired/.test(raw.why ?? "");
 }
 
 function concerns(run: Run, subject: Subject, { kind, partition, group, who }: Fact): boolean {
@@ -65,7 +64,7 @@ function concerns(run: Run, subject: Subject, { kind, partition, group, who }: F
   return kind === "process" && run.nodes.some(({ name, id }) => name === who && id !== null && replicas.includes(id));
 }
 
-export function questionOf({ fact }: Link): string {
+export function chainTitle({ fact }: CauseLink): string {
   switch (fact.kind) {
     case "partition":
       return /leader/.test(fact.text) ? "Why did the leader change?" : "Why did the ISR change?";
@@ -78,14 +77,14 @@ export function questionOf({ fact }: Link): string {
   }
 }
 
-function wordOf(run: Run, { kind, told, who, text }: Fact): string {
+function describeFact(run: Run, { kind, raw, who, text }: Fact): string {
   switch (kind) {
     case "partition":
-      if (told.leader !== undefined && told.leader >= 0 && /leader/.test(text))
-        return `${brokerName(run, told.leader)} leads`;
-      return told.isr?.length === 0 ? "ISR empty" : `ISR ${[...(told.isr ?? [])].sort((a, b) => a - b).join(" ")}`;
+      if (raw.leader !== undefined && raw.leader >= 0 && /leader/.test(text))
+        return `${brokerName(run, raw.leader)} leads`;
+      return raw.isr?.length === 0 ? "ISR empty" : `ISR ${[...(raw.isr ?? [])].sort((a, b) => a - b).join(" ")}`;
     case "process":
-      return `${who} ${(told.event ?? "").replaceAll("_", " ")}`;
+      return `${who} ${(raw.event ?? "").replaceAll("_", " ")}`;
     case "fenced":
       return "fenced";
     case "unfenced":
@@ -95,21 +94,21 @@ function wordOf(run: Run, { kind, told, who, text }: Fact): string {
     case "leads":
       return `${who} leads`;
     case "follows":
-      return `${who} follows ${told.leader}`;
+      return `${who} follows ${raw.leader}`;
     case "elected":
       return `${who} elected`;
     case "truncated":
-      return `log cut to ${count(told.to ?? 0)}`;
+      return `log cut to ${formatCount(raw.to ?? 0)}`;
     case "acknowledged":
-      return `${count(told.count ?? 0)} acknowledged`;
+      return `${formatCount(raw.count ?? 0)} acknowledged`;
     case "assigned":
       return "shared out";
     case "group":
-      return told.state ?? "group changed";
+      return raw.state ?? "group changed";
     case "transaction":
-      return text.replace(/^transaction of /, "") || `${told.id}: ${told.state}`;
+      return text.replace(/^transaction of /, "") || `${raw.id}: ${raw.state}`;
     case "joined":
-      return `${told.client} joins`;
+      return `${raw.client} joins`;
     case "left":
       return text.replace(/^group \S+: /, "").replace(/:.*/, "") || "a member left";
     default:

@@ -1,27 +1,27 @@
-/** The frames on the network, as columns in the order in which they were sent. */
+/** Network frames, stored as columns in send order. */
 
 import { NEVER } from "./messages.ts";
 import type { Run } from "./run.ts";
-import { type Micros, placeAfter } from "./spans.ts";
+import { type Micros, upperBound } from "./spans.ts";
 
 export interface Frames {
   readonly sent: Float64Array;
-  /** When the receiver took it, or `NEVER`. */
+  /** Time of delivery, or `NEVER`. */
   readonly taken: Float64Array;
-  /** Places in `processes`. */
+  /** Indices into `processes`. */
   readonly from: Int32Array;
   readonly to: Int32Array;
-  /** The key of the request; an answer has the key of what it answers. */
+  /** API key; a response has the key of its request. */
   readonly api: Int32Array;
   readonly answer: Int32Array;
   readonly bytes: Int32Array;
   readonly processes: readonly string[];
-  /** Names of requests by their keys. */
+  /** API names by key. */
   readonly apis: Readonly<Record<string, string>>;
 }
 
 export interface Frame {
-  readonly place: number;
+  readonly index: number;
   readonly sent: Micros;
   readonly taken: Micros | null;
   readonly from: string;
@@ -32,26 +32,26 @@ export interface Frame {
   readonly bytes: number;
 }
 
-/** The frames that were sent between two moments, but no more than `most`. */
-export function framesBetween({ frames }: Run, from: Micros, to: Micros, most: number): Frame[] {
-  const first = placeAfter(frames.sent, from - 1, (at) => at);
+/** Returns up to `max` frames sent between two times. */
+export function framesBetween({ frames }: Run, from: Micros, to: Micros, max: number): Frame[] {
+  const first = upperBound(frames.sent, from - 1, (at) => at);
   const next = Math.min(
-    first + most,
-    placeAfter(frames.sent, to, (at) => at),
+    first + max,
+    upperBound(frames.sent, to, (at) => at),
   );
   return Array.from({ length: next - first }, (_, row) => {
-    const place = first + row;
-    const answer = frames.answer[place] === 1;
-    const name = frames.apis[String(frames.api[place])] ?? "other bytes";
+    const index = first + row;
+    const answer = frames.answer[index] === 1;
+    const name = frames.apis[String(frames.api[index])] ?? "other bytes";
     return {
-      place,
-      sent: frames.sent[place],
-      taken: frames.taken[place] === NEVER ? null : frames.taken[place],
-      from: frames.processes[frames.from[place]] ?? "",
-      to: frames.processes[frames.to[place]] ?? "",
+      index,
+      sent: frames.sent[index],
+      taken: frames.taken[index] === NEVER ? null : frames.taken[index],
+      from: frames.processes[frames.from[index]] ?? "",
+      to: frames.processes[frames.to[index]] ?? "",
       name: answer ? `${name} answer` : name,
       answer,
-      bytes: frames.bytes[place],
+      bytes: frames.bytes[index],
     };
   });
 }

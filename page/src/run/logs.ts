@@ -1,109 +1,112 @@
-/** What lies in the log of a replica at any moment, from its appends and its cuts. */
+/** Reconstructs a replica's log at any time from its appends and truncations. */
 
-import { type Micros, placeAfter } from "./spans.ts";
+import { type Micros, upperBound } from "./spans.ts";
 
-/** Records that were appended to the log of a replica, or a cut: then nothing from `first` on is left. */
+/** An append to a replica's log, or a truncation that removes everything from `first` on. */
 export interface LogChange {
   readonly at: Micros;
   readonly first: number;
-  /** The offset after the last one; for a cut the same as `first`. */
+  /** Exclusive end offset; equal to `first` for a truncation. */
   readonly next: number;
-  /** The leader epoch of the records; -1 for a cut. */
+  /** Leader epoch of the records; -1 for a truncation. */
   readonly epoch: number;
 }
 
 export interface Log {
   readonly broker: number;
   readonly partition: number;
-  /** In the order of time. */
+  /** Sorted by time. */
   readonly changes: readonly LogChange[];
 }
 
-/** Neighbouring records of one leader epoch. Epoch and offset name a record: equal pieces hold the same. */
-export interface Piece {
+/** Consecutive records of one leader epoch. Epoch and offset identify a record, so equal ranges have equal contents. */
+export interface EpochRange {
   readonly first: number;
   readonly next: number;
   readonly epoch: number;
 }
 
-/** A piece that was in a log once, and was cut off. */
-export interface Lost extends Piece {
+/** A range that was removed by truncation. */
+export interface TruncatedRange extends EpochRange {
   readonly at: Micros;
 }
 
-/** The offset that the next record gets. */
+/** Returns the log end offset at the given time. */
 export function logEnd(log: Log | undefined, at: Micros): number {
-  const known = log === undefined ? 0 : placeAfter(log.changes, at, (change) => change.at);
+  const known = log === undefined ? 0 : upperBound(log.changes, at, (change) => change.at);
   return known === 0 ? 0 : (log?.changes[known - 1].next ?? 0);
 }
 
-/** When a record is missing first in a stretch of time: at its beginning, or once it is cut off. */
-export function without(log: Log | undefined, offset: number, from: Micros, to: Micros): Micros | undefined {
+/** Returns the first time between `from` and `to` at which the log lacks the offset. */
+export function firstMissingAt(log: Log | undefined, offset: number, from: Micros, to: Micros): Micros | undefined {
   if (logEnd(log, from) <= offset) return from;
   return log?.changes.find(({ at, epoch, next }) => at > from && at < to && epoch < 0 && next <= offset)?.at;
 }
 
-/** What lies in a log at a moment, and what was cut off before. */
-export function logAt(log: Log, at: Micros): { pieces: Piece[]; lost: Lost[] } {
-  let pieces: Piece[] = [];
-  const lost: Lost[] = [];
+/** Returns a log's contents at the given time, and the ranges truncated until then. */
+export function logAt(log: Log, at: Micros): { ranges: EpochRange[]; lost: TruncatedRange[] } {
+  let ranges: EpochRange[] = [];
+  const lost: TruncatedRange[] = [];
   for (const change of log.changes) {
     if (change.at > at) break;
-    const last = pieces.at(-1);
+    const last = ranges.at(-1);
     if (last !== undefined && last.next > change.first) {
-      const [kept, gone] = divide(pieces, change.first);
-      pieces = kept;
-      lost.push(...gone.map((piece) => ({ ...piece, at: change.at })));
+      const [kept, removed] = splitAt(ranges, change.first);
+      ranges = kept;
+      lost.push(...removed.map((range) => ({ ...range, at: change.at })));
     }
-    if (change.next > change.first) append(pieces, change);
+    if (change.next > change.first) append(ranges, change);
   }
-  return { pieces, lost };
+  return { ranges, lost };
 }
 
-function append(pieces: Piece[], { first, next, epoch }: LogChange): void {
-  const last = pieces.at(-1);
+function append(ranges: EpochRange[], { first, next, epoch }: LogChange): void {
+  const last = ranges.at(-1);
   if (last !== undefined && last.epoch === epoch && last.next === first) {
-    pieces[pieces.length - 1] = { ...last, next };
+    ranges[ranges.length - 1] = { ...last, next };
   } else {
-    pieces.push({ first, next, epoch });
+    ranges.push({ first, next, epoch });
   }
 }
 
-/** Cuts pieces at an offset. */
-function divide(pieces: readonly Piece[], offset: number): [Piece[], Piece[]] {
-  const before = pieces.filter((piece) => piece.first < offset);
-  const after = pieces.filter((piece) => piece.next > offset);
+/** Splits ranges at an offset. */
+function splitAt(ranges: readonly EpochRange[], offset: number): [EpochRange[], EpochRange[]] {
+  const before = ranges.filter((range) => range.first < offset);
+  const after = ranges.filter((range) => range.next > offset);
   return [
-    before.map((piece) => ({ ...piece, next: Math.min(piece.next, offset) })),
-    after.map((piece) => ({ ...piece, first: Math.max(piece.first, offset) })),
+    before.map((range) => ({ ...range, next: Math.min(range.next, offset) })),
+    after.map((range) => ({ ...range, first: Math.max(range.first, offset) })),
   ];
 }
 
-/** The parts of a piece that another log holds too, and those that it does not. */
-export function compare(piece: Piece, other: readonly Piece[]): { same: Piece[]; different: Piece[] } {
-  const same: Piece[] = [];
-  const different: Piece[] = [];
-  let first = piece.first;
-  for (const theirs of other) {
-    if (theirs.epoch !== piece.epoch || theirs.next <= first || theirs.first >= piece.next) continue;
-    const from = Math.max(first, theirs.first);
-    const next = Math.min(piece.next, theirs.next);
-    if (from > first) different.push({ ...piece, first, next: from });
-    same.push({ ...piece, first: from, next });
+/** Splits a range into the parts that another log also has and those that it lacks. */
+export function compare(
+  range: EpochRange,
+  other: readonly EpochRange[],
+): { same: EpochRange[]; different: EpochRange[] } {
+  const same: EpochRange[] = [];
+  const different: EpochRange[] = [];
+  let first = range.first;
+  for (const candidate of other) {
+    if (candidate.epoch !== range.epoch || candidate.next <= first || candidate.first >= range.next) continue;
+    const from = Math.max(first, candidate.first);
+    const next = Math.min(range.next, candidate.next);
+    if (from > first) different.push({ ...range, first, next: from });
+    same.push({ ...range, first: from, next });
     first = next;
   }
-  if (first < piece.next) different.push({ ...piece, first });
+  if (first < range.next) different.push({ ...range, first });
   return { same, different };
 }
 
-/** When a record came into a log, and when it was cut off again. */
-export interface Stay {
+/** Period during which a log contained a record; `to` is null if it was never truncated. */
+export interface Presence {
   readonly from: Micros;
   readonly to: Micros | null;
 }
 
-export function stays(log: Log, offset: number, epoch: number): Stay[] {
-  const found: Stay[] = [];
+export function presenceInLog(log: Log, offset: number, epoch: number): Presence[] {
+  const found: Presence[] = [];
   let since: Micros | null = null;
   for (const change of log.changes) {
     if (since !== null && change.first <= offset) {

@@ -1,7 +1,7 @@
-/** What consumers were given. */
+/** Records delivered to consumers. */
 
+import { memoize } from "./memoize.ts";
 import { NEVER } from "./messages.ts";
-import { once } from "./once.ts";
 import type { Run } from "./run.ts";
 import type { Micros } from "./spans.ts";
 
@@ -10,13 +10,13 @@ export interface Read {
   readonly client: string;
   readonly partition: number;
   readonly first: number;
-  /** The offset after the last one. */
+  /** Exclusive end offset. */
   readonly next: number;
 }
 
-/** For each message, when one of these clients got it first. */
+/** Returns, for each message, the first time at which one of the clients read it. */
 export function firstReads(run: Run, clients: readonly string[]): Float64Array {
-  return once(run, `reads ${JSON.stringify(clients)}`, () => findReads(run, clients));
+  return memoize(run, `reads ${JSON.stringify(clients)}`, () => findReads(run, clients));
 }
 
 function findReads(run: Run, clients: readonly string[]): Float64Array {
@@ -31,7 +31,7 @@ function findReads(run: Run, clients: readonly string[]): Float64Array {
   return Float64Array.from(sent, (_, i) => times.get(partition[i])?.[offset[i]] ?? NEVER);
 }
 
-/** The offset after the last record that a client has got at a moment. */
+/** Returns a consumer's position at the given time: the offset after the last record it has read. */
 export function positionAt(run: Run, client: string, partition: number, at: Micros): number {
   const last = run.reads.findLast((read) => read.at <= at && read.client === client && read.partition === partition);
   return last?.next ?? 0;

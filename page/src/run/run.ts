@@ -1,4 +1,4 @@
-/** A run, ready to be shown: what a film holds, in the form in which the pictures ask for it. */
+/** The page's model of a run: the contents of a film, arranged for drawing. */
 
 import type { FilmFact } from "../film/format.ts";
 import type { Frames } from "./frames.ts";
@@ -9,10 +9,10 @@ import type { Read } from "./reads.ts";
 import type { Micros, Span } from "./spans.ts";
 import type { Marker } from "./transactions.ts";
 
-export type Life = "runs" | "dead" | "paused" | "stopped";
+export type ProcessStatus = "runs" | "dead" | "paused" | "stopped";
 export type Tone = "good" | "bad" | "plain";
 
-/** Who leads a partition, and who is in sync. */
+/** Leader and ISR of a partition. */
 export interface Leadership {
   readonly leader: number | null;
   readonly epoch: number;
@@ -37,7 +37,7 @@ export interface Process {
   readonly name: string;
   /** The id of a node; a client has none. */
   readonly id: number | null;
-  readonly life: readonly Span<Life>[];
+  readonly status: readonly Span<ProcessStatus>[];
 }
 
 export interface Client extends Process {
@@ -46,7 +46,7 @@ export interface Client extends Process {
   readonly topics: readonly string[];
 }
 
-/** Which member of a group has which partition. */
+/** State and partition assignment of a consumer group. */
 export interface Ownership {
   readonly state: string;
   readonly generation: number;
@@ -56,13 +56,13 @@ export interface Ownership {
 export interface Group {
   readonly name: string;
   readonly history: readonly Span<Ownership>[];
-  /** All partitions that somebody in the group had at some time. */
+  /** All partitions that were ever assigned to a member. */
   readonly partitions: readonly number[];
-  /** The names of all that were a member at some time. */
+  /** Names of all past and present members. */
   readonly members: readonly string[];
 }
 
-/** Something that happened, as the timeline tells it. */
+/** An event on the timeline. */
 export interface Fact {
   readonly index: number;
   readonly at: Micros;
@@ -72,13 +72,13 @@ export interface Fact {
   readonly tone: Tone;
   readonly partition: number | null;
   readonly group: string | null;
-  /** The fact that brought it about. */
+  /** Index of the fact that caused this one. */
   readonly cause: number | null;
-  /** The fields of its kind, as the film has them. */
-  readonly told: FilmFact;
+  /** The fact as stored in the film, with its kind-specific fields. */
+  readonly raw: FilmFact;
 }
 
-/** What a checker found. */
+/** A checker's finding. */
 export interface Violation {
   readonly name: string;
   readonly at: Micros;
@@ -90,31 +90,30 @@ export interface Violation {
   readonly remedy: string | null;
 }
 
-/** What was run, and how it ended. */
+/** The scenario and parameters of a run. */
 export interface Lab {
   readonly name: string;
   readonly title: string;
   readonly about: string;
   readonly variant: string | null;
-  /** Seeds have 64 bits, which is more than a number here can hold. */
+  /** A string, because a JavaScript number cannot hold all 64-bit seeds. */
   readonly seed: string;
   readonly settings: readonly string[];
   readonly text: string;
 }
 
-/** A step of the scenario that was played. */
-export interface Played {
+export interface ExecutedStep {
   readonly verb: string;
   readonly from: Micros;
   readonly to: Micros;
   readonly held: boolean;
-  /** The processes that it was about, if it did something to some. */
-  readonly whom: readonly string[];
+  /** Processes that the step acted on. */
+  readonly targets: readonly string[];
 }
 
 export interface Run {
   readonly lab: Lab;
-  readonly steps: readonly Played[];
+  readonly steps: readonly ExecutedStep[];
   readonly digest: string;
   readonly verdict: string;
   readonly why: string | null;
@@ -134,7 +133,6 @@ export interface Run {
   readonly violations: readonly Violation[];
 }
 
-/** The name of the broker with an id. */
 export function brokerName(run: Run, id: number): string {
   return run.nodes.find((node) => node.id === id)?.name ?? `broker ${id}`;
 }

@@ -1,11 +1,11 @@
-/** What holds from one moment until another. */
+/** Values that hold over intervals of time. */
 
 /** Virtual time: microseconds since the first step of the scenario. */
 export type Micros = number;
 
 export interface Span<T> {
   readonly from: Micros;
-  /** The first moment at which it does not hold any more. */
+  /** Exclusive end. */
   readonly to: Micros;
   readonly value: T;
 }
@@ -16,43 +16,43 @@ export interface Change<T> {
 }
 
 /**
- * Spans from changes in the order of time; the first one holds since the beginning.
- * Of several changes at one moment, the last one counts.
+ * Builds spans from changes sorted by time. The first span starts at time 0 or earlier. Of several changes at the same
+ * time, the last one wins.
  */
 export function spansOf<T>(changes: readonly Change<T>[], end: Micros, same: (a: T, b: T) => boolean): Span<T>[] {
   const spans: Span<T>[] = [];
-  changes.forEach((change, place) => {
-    const to = changes[place + 1]?.at ?? end;
+  changes.forEach((change, index) => {
+    const to = changes[index + 1]?.at ?? end;
     const last = spans.at(-1);
     const from = last === undefined ? Math.min(0, change.at) : change.at;
     if (last !== undefined && same(last.value, change.value)) {
       spans[spans.length - 1] = { ...last, to };
-    } else if (to > from || place === changes.length - 1) {
+    } else if (to > from || index === changes.length - 1) {
       spans.push({ from, to, value: change.value });
     }
   });
   return spans;
 }
 
-/** What held at a moment. Before the first span the first one counts, after the last one the last. */
+/** Returns the span that contains the given time, clamped to the first and last span. */
 export function spanAt<T>(spans: readonly Span<T>[], at: Micros): Span<T> {
-  return spans[Math.max(0, placeAfter(spans, at, (span) => span.from) - 1)];
+  return spans[Math.max(0, upperBound(spans, at, (span) => span.from) - 1)];
 }
 
-/** The number of items that begin at a moment or before it. The items are in the order of time. */
-export function placeAfter<T>(items: ArrayLike<T>, at: Micros, when: (item: T) => Micros): number {
+/** Returns the number of items at or before the given time. The items must be sorted by time. */
+export function upperBound<T>(items: ArrayLike<T>, at: Micros, timeOf: (item: T) => Micros): number {
   let low = 0;
   let high = items.length;
   while (low < high) {
     const middle = (low + high) >> 1;
-    if (when(items[middle]) <= at) low = middle + 1;
+    if (timeOf(items[middle]) <= at) low = middle + 1;
     else high = middle;
   }
   return low;
 }
 
-/** What two things were together, moment by moment. */
-export function together<A, B, T>(
+/** Combines two span lists into one that changes whenever either of them does. */
+export function combineSpans<A, B, T>(
   left: readonly Span<A>[],
   right: readonly Span<B>[],
   value: (a: A, b: B) => T,

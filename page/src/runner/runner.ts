@@ -1,4 +1,4 @@
-/** Runs scenarios. The page knows no more of the simulator than this. */
+/** The page's interface to the simulator. */
 
 export interface Request {
   /** The scenario's name: that of its file without `.json`. */
@@ -11,40 +11,40 @@ export interface Request {
   readonly set: readonly string[];
 }
 
-/** Why a scenario was not run. Line and column count from 1, and are absent if the reason has no place. */
-export interface Refusal {
+/** Reason for rejecting a scenario. Line and column are 1-based, and absent if the error has no location. */
+export interface ScenarioError {
   readonly text: string;
   readonly line?: number;
   readonly column?: number;
-  /** The whole message, with the line that it means and a caret beneath the place. */
+  /** The full message, with the source line and a caret under the error. */
   readonly shown: string;
 }
 
 export type Outcome =
   | { readonly kind: "film"; readonly film: string }
-  | { readonly kind: "refused"; readonly refusal: Refusal }
+  | { readonly kind: "refused"; readonly error: ScenarioError }
   /** The simulator stopped on an assertion. */
   | { readonly kind: "crashed"; readonly report: string }
   | { readonly kind: "stopped" };
 
 /** A scenario that comes with the simulator. */
-export interface BuiltIn {
+export interface BuiltInScenario {
   readonly folder: string;
   readonly name: string;
   readonly text: string;
 }
 
 export interface Runner {
-  scenarios(): Promise<readonly BuiltIn[]>;
+  scenarios(): Promise<readonly BuiltInScenario[]>;
   run(request: Request): Promise<Outcome>;
-  /** Ends a run that takes too long. The next one begins anew. */
+  /** Aborts the current run. The next run starts a new worker. */
   stop(): void;
 }
 
-/** What the simulator answered: a film, or why there is none. */
-export function outcomeOf(answer: string): Outcome {
-  if (answer.startsWith('{"film"')) return { kind: "film", film: answer };
-  const { refused, crash } = JSON.parse(answer) as { refused?: Refusal; crash?: string };
-  if (refused !== undefined) return { kind: "refused", refusal: refused };
-  return { kind: "crashed", report: crash ?? "The simulator gave no answer." };
+/** Parses the simulator's response: a film or an error. */
+export function parseOutcome(response: string): Outcome {
+  if (response.startsWith('{"film"')) return { kind: "film", film: response };
+  const { refused, crash } = JSON.parse(response) as { refused?: ScenarioError; crash?: string };
+  if (refused !== undefined) return { kind: "refused", error: refused };
+  return { kind: "crashed", report: crash ?? "The simulator returned no result." };
 }

@@ -1,4 +1,4 @@
-/** Calls the simulator in its WebAssembly module. The module's own documentation says how texts go in and out. */
+/** Calls the simulator's WebAssembly module. The crate in page/wasm documents the calling convention. */
 
 interface Exports {
   readonly memory: WebAssembly.Memory;
@@ -13,7 +13,7 @@ export class Simulator {
   private exports: Exports;
 
   constructor(private readonly module: WebAssembly.Module) {
-    this.exports = this.begin();
+    this.exports = this.instantiate();
   }
 
   call(name: "run" | "scenarios", request = ""): string {
@@ -23,17 +23,17 @@ export class Simulator {
       new Uint8Array(this.exports.memory.buffer, at, bytes.length).set(bytes);
       this.exports[name]();
       // Memory may have moved while the module ran.
-      const answer = this.exports.answer() >>> 0;
+      const response = this.exports.answer() >>> 0;
       const length = this.exports.answer_length() >>> 0;
-      return new TextDecoder().decode(new Uint8Array(this.exports.memory.buffer, answer, length));
+      return new TextDecoder().decode(new Uint8Array(this.exports.memory.buffer, response, length));
     } catch (error) {
-      // What trapped cannot be called again.
-      this.exports = this.begin();
+      // An instance that has trapped cannot be reused.
+      this.exports = this.instantiate();
       return JSON.stringify({ crash: `The simulator stopped: ${error instanceof Error ? error.message : error}` });
     }
   }
 
-  private begin(): Exports {
+  private instantiate(): Exports {
     return new WebAssembly.Instance(this.module, {}).exports as unknown as Exports;
   }
 }

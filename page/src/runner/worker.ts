@@ -1,17 +1,17 @@
-/** The simulator's own thread: a run takes as long as it takes, and the page stays alive. */
+/** The simulator's worker thread, which keeps the page responsive during a run. */
 
 import { XzReadableStream } from "xz-decompress";
 import { Simulator } from "./simulator.ts";
 
-/** First comes the module as it lies in the page, then one call after the other. */
-export type Order =
+/** The first message carries the compressed module; each later one is a call. */
+export type WorkerMessage =
   { readonly module: Uint8Array<ArrayBuffer> } | { readonly call: "run" | "scenarios"; readonly request: string };
 
 let simulator: Promise<Simulator> | null = null;
 
-addEventListener("message", async ({ data }: MessageEvent<Order>) => {
+addEventListener("message", async ({ data }: MessageEvent<WorkerMessage>) => {
   if ("module" in data) {
-    simulator = unpacked(data.module)
+    simulator = decompress(data.module)
       .then((bytes) => WebAssembly.compile(bytes))
       .then((module) => new Simulator(module));
     return;
@@ -23,10 +23,10 @@ addEventListener("message", async ({ data }: MessageEvent<Order>) => {
   }
 });
 
-/** page/build-wasm compresses with xz, which saves a third; a module that was not compressed is put in with gzip. */
-function unpacked(packed: Uint8Array<ArrayBuffer>): Promise<ArrayBuffer> {
-  const stream = new Blob([packed]).stream();
-  const isXz = packed[0] === 0xfd;
+/** Decompresses the module: xz from page/build-wasm, which is a third smaller, or otherwise gzip. */
+function decompress(compressed: Uint8Array<ArrayBuffer>): Promise<ArrayBuffer> {
+  const stream = new Blob([compressed]).stream();
+  const isXz = compressed[0] === 0xfd;
   const bytes = isXz ? new XzReadableStream(stream) : stream.pipeThrough(new DecompressionStream("gzip"));
   return new Response(bytes).arrayBuffer();
 }

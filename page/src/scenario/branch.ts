@@ -1,157 +1,181 @@
 /**
- * Step back and branch: the scenario of a run with something else in it from a moment on.
+ * Builds what-if scenarios: a run's scenario with a different action from some time on.
  *
- * Until then, the new run is the same as the old one. After it, the lab goes on doing what it did, at the same times: so
- * whatever differs comes from what was changed. What the lab expected would only stop the new run, so it becomes time.
+ * Until then, the new run equals the old one. Afterwards, the lab's actions repeat at their original times, so every
+ * difference is caused by the change. Later expectations could only fail the new run, so they become waits.
  */
 
-import type { Life, Played, Run } from "../run/run.ts";
+import { statusAt } from "../run/replica-state.ts";
+import type { ExecutedStep, ProcessStatus, Run } from "../run/run.ts";
 import type { Micros } from "../run/spans.ts";
-import { lifeAt } from "../run/standing.ts";
-import { type Fields, type Json, renamed, type Scenario, type Step, scenarioOf, written } from "./sheet.ts";
+import {
+  expandSteps,
+  type Json,
+  type JsonObject,
+  type Scenario,
+  type Step,
+  scenarioOf,
+  substitute,
+} from "./scenario.ts";
 
-export interface Deed {
-  /** In words that follow "what if": `broker-2 dies`. */
+export interface WhatIfAction {
+  /** Text that follows "what if", such as `broker-2 dies`. */
   readonly words: string;
-  /** Absent if less happens than before, not more. */
+  /** The step to insert; absent if the action only removes a step. */
   readonly step?: Step;
-  /** The place in `run.steps` of what does not happen instead. */
-  readonly instead?: number;
+  /** Index in `run.steps` of the step to remove. */
+  readonly replaces?: number;
 }
 
-/** How a step is marked that somebody put in: `what if broker-2 dies`. */
-export const MARK = "what if ";
+/** Prefix of the label of an inserted step: `what if broker-2 dies`. */
+export const WHAT_IF_PREFIX = "what if ";
 
-/** What a class needs to see what comes of it: a dead broker is fenced after nine seconds. */
-const AFTERMATH = 15e6;
+/** Minimum time to run after the change, in microseconds. Fencing a dead broker takes nine seconds. */
+const MIN_TIME_AFTER_CHANGE = 15e6;
 
-export interface Slot extends Played {
+export interface TimedStep extends ExecutedStep {
   readonly step: Step;
-  /** The step in the scenario's own list. */
-  readonly place: number;
+  /** Index in the scenario's top-level step list. */
+  readonly index: number;
 }
 
-/** The scenario in which it happens, and the moment at which it does. */
-export function branchOf(run: Run, at: Micros, deed: Deed): { readonly scenario: Scenario; readonly at: Micros } {
+/** Returns the scenario that includes the action, and the time at which the action happens. */
+export function createBranch(
+  run: Run,
+  at: Micros,
+  action: WhatIfAction,
+): { readonly scenario: Scenario; readonly at: Micros } {
   const scenario = scenarioOf(run.lab);
-  const slots = slotsOf(run, scenario);
-  const last = slots.at(-1)?.to ?? at;
-  const undone = deed.instead === undefined ? undefined : slots[deed.instead];
-  let next = undone === undefined ? slots.findIndex(({ to }) => to > at) : slots.indexOf(undone);
-  if (next < 0) next = slots.length;
+  const timedSteps = timedStepsOf(run, scenario);
+  const last = timedSteps.at(-1)?.to ?? at;
+  const replaced = action.replaces === undefined ? undefined : timedSteps[action.replaces];
+  let next = replaced === undefined ? timedSteps.findIndex(({ to }) => to > at) : timedSteps.indexOf(replaced);
+  if (next < 0) next = timedSteps.length;
   const first: Step[] = [];
-  const later = [...slots.slice(next), ...unplayedOf(run, scenario, last)];
-  let when = undone?.from ?? Math.min(at, last);
+  const later = [...timedSteps.slice(next), ...unreachedSteps(run, scenario, last)];
+  let when = replaced?.from ?? Math.min(at, last);
   const running = later[0];
-  if (undone !== undefined) {
+  if (replaced !== undefined) {
     later.shift();
   } else if (running !== undefined && running.from < at) {
     if (running.verb === "wait" || running.verb === "expect") {
-      // Films round down: what is shown at this moment has happened.
+      // Film times are rounded down, so events shown at `at` have already happened.
       when = at + 1;
-      first.push(waits(when - running.from));
+      first.push(waitStep(when - running.from));
       later[0] = { ...running, verb: "wait", step: {}, from: when };
     } else {
-      // Nothing comes between the beginning and the end of a command.
+      // A command cannot be interrupted: insert the action after it.
       when = running.to;
       next++;
       later.shift();
     }
   }
-  const mark = { label: `${MARK}${deed.words}` };
-  const marked = deed.step === undefined ? { wait: "1us", ...mark } : { ...deed.step, ...mark };
-  const rest = afterwards(livesAt(run, when, slots.slice(0, next)), deed, undone, later);
+  const mark = { label: `${WHAT_IF_PREFIX}${action.words}` };
+  const marked = action.step === undefined ? { wait: "1us", ...mark } : { ...action.step, ...mark };
+  const rest = replaySteps(statusesAt(run, when, timedSteps.slice(0, next)), action, replaced, later);
   const steps = [
-    ...before(scenario, slots, next),
+    ...stepsBefore(scenario, timedSteps, next),
     ...first,
     marked,
-    ...withTime(rest, undone === undefined ? AFTERMATH : 0),
+    ...padAndMergeWaits(rest, replaced === undefined ? MIN_TIME_AFTER_CHANGE : 0),
   ];
-  return { scenario: { ...scenario, finally: endOf(scenario.finally), steps }, at: when };
+  return { scenario: { ...scenario, finally: finallyForBranch(scenario.finally), steps }, at: when };
 }
 
-/** What the lab would have done, had it not ended at something that did not hold. */
-function unplayedOf(run: Run, scenario: Scenario, end: Micros): Slot[] {
-  const rest = written(scenario.steps).slice(run.steps.length);
-  return rest.map(({ step, place }) => {
-    // A step that stops somebody may have a `wait` beside it.
-    const verb = [...Object.keys(BEFORE), "expect", "command", "wait"].find((verb) => verb in step) ?? "";
-    const to = end + (verb === "wait" ? lengthOf(step) : 0);
-    return { step, place, verb, from: end, to, held: false, whom: whomOf(step) };
+/** Returns the steps that were not reached because an earlier one failed. */
+function unreachedSteps(run: Run, scenario: Scenario, end: Micros): TimedStep[] {
+  const rest = expandSteps(scenario.steps).slice(run.steps.length);
+  return rest.map(({ step, index }) => {
+    // `wait` comes last because it can also be an option of a `stop` step.
+    const verb = [...Object.keys(REQUIRED_STATUS), "expect", "command", "wait"].find((verb) => verb in step) ?? "";
+    const to = end + (verb === "wait" ? waitDuration(step) : 0);
+    return { step, index, verb, from: end, to, held: false, targets: targetsOf(step) };
   });
 }
 
-/** What was played, each with its step. */
-export function slotsOf(run: Run, scenario: Scenario): Slot[] {
-  const steps = written(scenario.steps);
-  return run.steps.slice(0, steps.length).map((played, place) => ({ ...played, ...steps[place] }));
+/** Pairs each executed step with its definition. */
+export function timedStepsOf(run: Run, scenario: Scenario): TimedStep[] {
+  const steps = expandSteps(scenario.steps);
+  return run.steps.slice(0, steps.length).map((executed, index) => ({ ...executed, ...steps[index] }));
 }
 
-/** The words of all that somebody put into a scenario: `broker-2 dies`. */
-export function marksOf({ steps }: Scenario): string[] {
+/** Returns the descriptions of all inserted what-if steps, such as `broker-2 dies`. */
+export function whatIfLabels({ steps }: Scenario): string[] {
   const labels = steps.flatMap(({ label }) => (typeof label === "string" ? [label] : []));
-  return labels.filter((label) => label.startsWith(MARK)).map((label) => label.slice(MARK.length));
+  return labels.filter((label) => label.startsWith(WHAT_IF_PREFIX)).map((label) => label.slice(WHAT_IF_PREFIX.length));
 }
 
-/** All steps before a slot, as they stand in the scenario. Of a repetition that is not over, those that were played. */
-function before({ steps }: Scenario, slots: readonly Slot[], next: number): Step[] {
-  const open = slots[next]?.place === slots[next - 1]?.place ? slots[next]?.place : undefined;
-  const whole = new Set(slots.slice(0, next).flatMap(({ place }) => (place === open ? [] : [place])));
-  const played = slots.slice(0, next).filter(({ place }) => place === open);
-  return [...[...whole].map((place) => steps[place]), ...played.map(({ step }) => step)];
+/** Returns the scenario's steps before `next`. An unfinished `repeat` is expanded to its executed steps. */
+function stepsBefore({ steps }: Scenario, timedSteps: readonly TimedStep[], next: number): Step[] {
+  const open = timedSteps[next]?.index === timedSteps[next - 1]?.index ? timedSteps[next]?.index : undefined;
+  const completed = new Set(timedSteps.slice(0, next).flatMap(({ index }) => (index === open ? [] : [index])));
+  const executed = timedSteps.slice(0, next).filter(({ index }) => index === open);
+  return [...[...completed].map((index) => steps[index]), ...executed.map(({ step }) => step)];
 }
 
-/** Who runs after these steps. Others may follow at the same moment, and have done nothing yet. */
-function livesAt(run: Run, at: Micros, done: readonly Slot[]): Map<string, Life> {
-  const lives = new Map<string, Life>([...run.nodes, ...run.clients].map((one) => [one.name, lifeAt(one, at - 1)]));
-  for (const { verb, from, whom } of done) if (from >= at - 1) live(lives, { [verb]: "" }, whom);
-  return lives;
+/** Returns each process's status after the given steps, ignoring later steps at the same instant. */
+function statusesAt(run: Run, at: Micros, finished: readonly TimedStep[]): Map<string, ProcessStatus> {
+  const statuses = new Map<string, ProcessStatus>(
+    [...run.nodes, ...run.clients].map((process) => [process.name, statusAt(process, at - 1)]),
+  );
+  for (const { verb, from, targets } of finished) if (from >= at - 1) updateStatuses(statuses, { [verb]: "" }, targets);
+  return statuses;
 }
 
-/** What the lab does from then on: the same at the same times, as far as it still can. */
-function afterwards(lives: Map<string, Life>, deed: Deed, undone: Slot | undefined, slots: readonly Slot[]): Step[] {
-  if (deed.step !== undefined) live(lives, deed.step, whomOf(deed.step));
-  const [victim, other] = [undone?.whom[0], deed.step === undefined ? undefined : whomOf(deed.step)[0]];
+/** Replays the remaining steps at their original times, as far as they still apply. */
+function replaySteps(
+  statuses: Map<string, ProcessStatus>,
+  action: WhatIfAction,
+  replaced: TimedStep | undefined,
+  timedSteps: readonly TimedStep[],
+): Step[] {
+  if (action.step !== undefined) updateStatuses(statuses, action.step, targetsOf(action.step));
+  const [victim, other] = [replaced?.targets[0], action.step === undefined ? undefined : targetsOf(action.step)[0]];
   const steps: Step[] = [];
-  // Names that steps kept with `as` mean what they meant.
-  const kept = new Map<string, string>();
-  for (const slot of slots) {
-    let step: Json = slot.step;
-    for (const [name, meant] of kept) step = renamed(step, name, meant);
-    if (typeof slot.step.as === "string" && slot.whom.length > 0) kept.set(slot.step.as, slot.whom[0]);
-    // Whoever died instead also comes back instead.
-    const whom = slot.whom.map((name) => (victim !== undefined && name === victim ? (other ?? name) : name));
-    const { as: _, ask: __, ...rest } = step as Fields;
-    const again = repeated(slot.verb, rest, whom, lives);
-    if (again !== null) steps.push(again);
-    const lasts = slot.to - slot.from;
-    if (lasts > 0 && (again === null || slot.verb === "command")) steps.push(waits(lasts));
+  // Names bound with `as` keep their original values.
+  const bindings = new Map<string, string>();
+  for (const timed of timedSteps) {
+    let step: Json = timed.step;
+    for (const [name, value] of bindings) step = substitute(step, name, value);
+    if (typeof timed.step.as === "string" && timed.targets.length > 0) bindings.set(timed.step.as, timed.targets[0]);
+    // Redirect later steps, such as the restart, to the substitute target.
+    const targets = timed.targets.map((name) => (victim !== undefined && name === victim ? (other ?? name) : name));
+    const { as: _, ask: __, ...rest } = step as JsonObject;
+    const replayed = adaptStep(timed.verb, rest, targets, statuses);
+    if (replayed !== null) steps.push(replayed);
+    const duration = timed.to - timed.from;
+    if (duration > 0 && (replayed === null || timed.verb === "command")) steps.push(waitStep(duration));
   }
   return steps;
 }
 
-/** A step of the lab once more, or null if there is nothing left to do. */
-function repeated(verb: string, step: Step, whom: readonly string[], lives: Map<string, Life>): Step | null {
+/** Adapts a step for replay. Returns null if it no longer has any effect. */
+function adaptStep(
+  verb: string,
+  step: Step,
+  targets: readonly string[],
+  statuses: Map<string, ProcessStatus>,
+): Step | null {
   if (verb === "wait" || verb === "expect") return null;
   if (verb === "command") {
     const { command, stdin, stdin_open, files, background } = step;
-    if (READS.test(String(command))) return null;
+    if (READ_ONLY.test(String(command))) return null;
     const given = Object.entries({ stdin, stdin_open, files }).filter(([, value]) => value !== undefined);
-    // In the background, it may fail, and the lab goes on.
+    // Run it in the background, so that a failure does not end the lab.
     return { command, ...Object.fromEntries(given), background: background ?? "lab-command" };
   }
-  if (!(verb in BEFORE)) return step;
-  const able = whom.filter((name) => BEFORE[verb].includes(lives.get(name) ?? "runs"));
-  if (able.length === 0) return null;
-  live(lives, { [verb]: "" }, able);
-  return { ...step, [verb]: able.length === 1 ? able[0] : able };
+  if (!(verb in REQUIRED_STATUS)) return step;
+  const applicable = targets.filter((name) => REQUIRED_STATUS[verb].includes(statuses.get(name) ?? "runs"));
+  if (applicable.length === 0) return null;
+  updateStatuses(statuses, { [verb]: "" }, applicable);
+  return { ...step, [verb]: applicable.length === 1 ? applicable[0] : applicable };
 }
 
-/** Commands that change nothing. */
-const READS = /--(describe|list|verify|status|dry-run|version)\b|kafka-(dump-log|get-offsets|log-dirs|broker-api)/;
+/** Matches read-only commands. */
+const READ_ONLY = /--(describe|list|verify|status|dry-run|version)\b|kafka-(dump-log|get-offsets|log-dirs|broker-api)/;
 
-/** In which state a process must be. */
-const BEFORE: Readonly<Record<string, readonly Life[]>> = {
+/** Statuses that each verb requires of its target. */
+const REQUIRED_STATUS: Readonly<Record<string, readonly ProcessStatus[]>> = {
   kill: ["runs", "paused"],
   stop: ["runs"],
   power_off: ["runs", "paused"],
@@ -160,7 +184,7 @@ const BEFORE: Readonly<Record<string, readonly Life[]>> = {
   start: ["dead", "stopped"],
   wipe: ["dead", "stopped"],
 };
-const AFTER: Readonly<Record<string, Life>> = {
+const RESULTING_STATUS: Readonly<Record<string, ProcessStatus>> = {
   kill: "dead",
   stop: "stopped",
   power_off: "dead",
@@ -169,42 +193,45 @@ const AFTER: Readonly<Record<string, Life>> = {
   start: "runs",
 };
 
-function live(lives: Map<string, Life>, step: Step, whom: readonly string[]): void {
-  for (const verb of Object.keys(step)) for (const name of whom) if (verb in AFTER) lives.set(name, AFTER[verb]);
+function updateStatuses(statuses: Map<string, ProcessStatus>, step: Step, targets: readonly string[]): void {
+  for (const verb of Object.keys(step))
+    for (const name of targets) if (verb in RESULTING_STATUS) statuses.set(name, RESULTING_STATUS[verb]);
 }
 
-function whomOf(step: Step): string[] {
-  const verb = Object.keys(step).find((key) => key in BEFORE);
+function targetsOf(step: Step): string[] {
+  const verb = Object.keys(step).find((key) => key in REQUIRED_STATUS);
   return verb === undefined ? [] : [step[verb]].flat().filter((name): name is string => typeof name === "string");
 }
 
-/** Joins waits, and gives the consequences time before the lab stops its clients. */
-function withTime(steps: readonly Step[], least: Micros): Step[] {
-  const total = steps.reduce((sum, step) => sum + lengthOf(step), 0);
-  const closing = steps.findLastIndex((step) => !("stop" in step) && lengthOf(step) === 0) + 1;
-  const missing = total < least ? [waits(least - total)] : [];
+/** Merges adjacent waits, and pads the steps to `min` before the lab stops its clients. */
+function padAndMergeWaits(steps: readonly Step[], min: Micros): Step[] {
+  const total = steps.reduce((sum, step) => sum + waitDuration(step), 0);
+  const closing = steps.findLastIndex((step) => !("stop" in step) && waitDuration(step) === 0) + 1;
+  const missing = total < min ? [waitStep(min - total)] : [];
   const joined: Step[] = [];
   for (const step of [...steps.slice(0, closing), ...missing, ...steps.slice(closing)]) {
     const last = joined.at(-1);
-    if (last !== undefined && lengthOf(last) > 0 && lengthOf(step) > 0) {
-      joined[joined.length - 1] = waits(lengthOf(last) + lengthOf(step));
+    if (last !== undefined && waitDuration(last) > 0 && waitDuration(step) > 0) {
+      joined[joined.length - 1] = waitStep(waitDuration(last) + waitDuration(step));
     } else joined.push(step);
   }
   return joined;
 }
 
-function waits(time: Micros): Step {
+function waitStep(time: Micros): Step {
   return { wait: time % 1e6 === 0 ? `${time / 1e6}s` : time % 1000 === 0 ? `${time / 1000}ms` : `${time}us` };
 }
 
-/** How long a step of this module waits. */
-function lengthOf({ wait }: Step): Micros {
+/** Returns the duration of a wait in the format of `waitStep`, or 0 for any other step. */
+function waitDuration({ wait }: Step): Micros {
   const [, number, unit] = /^(\d+)(s|ms|us)$/.exec(String(wait)) ?? [];
   return number === undefined ? 0 : Number(number) * { s: 1e6, ms: 1e3, us: 1 }[unit as "s" | "ms" | "us"];
 }
 
-/** What the lab expected of its end was about another run. All is repaired before it is judged what is lost for good. */
-function endOf(end: Json | undefined): Fields {
-  const { within } = (end ?? {}) as Fields;
+/**
+ * Drops the final expectations, which applied to the original run, and restores the cluster before the final checks.
+ */
+function finallyForBranch(end: Json | undefined): JsonObject {
+  const { within } = (end ?? {}) as JsonObject;
   return within === undefined ? { restore: true } : { restore: true, within };
 }

@@ -1,66 +1,77 @@
-/** The page, from top to bottom. */
+/** The page's root component. */
 
-import { HandIn } from "../lesson/hand-in.tsx";
-import { Lesson, place } from "../lesson/lesson.tsx";
+import { cardIndex, Lesson } from "../lesson/lesson.tsx";
+import { Share } from "../lesson/share.tsx";
 import { Hatching } from "../picture/hatching.tsx";
 import { Picture } from "../picture/picture.tsx";
 import { headlineOf } from "../run/headline.ts";
 import { messageName } from "../run/messages.ts";
 import type { Run } from "../run/run.ts";
 import { type Subject, subjectKey, subjectName, subjectsOf } from "../run/subject.ts";
-import { Because } from "./because.tsx";
 import { Compare } from "./compare.tsx";
+import { Editor } from "./editor.tsx";
+import { Explanation } from "./explanation.tsx";
 import { Gallery } from "./gallery.tsx";
 import { Player } from "./player.tsx";
+import { RunList, runList } from "./run-list.tsx";
 import { save } from "./save.ts";
-import { Sent } from "./sent.tsx";
-import { Shelf, shelf } from "./shelf.tsx";
-import { before, choose, covered, followed, message, playing, projector, run, subject, time } from "./state.ts";
-import { svgOf } from "./svg.ts";
+import { SharedRunStatus } from "./shared-run.tsx";
+import {
+  covered,
+  currentSubject,
+  followedMessage,
+  followedName,
+  playing,
+  previousRun,
+  projector,
+  run,
+  selectSubject,
+  time,
+} from "./state.ts";
+import { exportSvg } from "./svg.ts";
 import { Tables } from "./tables.tsx";
-import { Changed, WhatIf } from "./what-if.tsx";
-import { Workshop } from "./workshop.tsx";
+import { WhatIf, WhatIfBanner } from "./what-if.tsx";
 
 export function App() {
-  const [now, about] = [run.value, subject.value];
-  if (now === null) return null;
+  const [current, subject] = [run.value, currentSubject.value];
+  if (current === null) return null;
   return (
     <div class="page" data-projector={projector.value} data-covered={covered.value}>
       <Hatching />
       <header>
-        {shelf.value.length < 2 ? <h1>{now.lab.title}</h1> : <h1 class="unseen">{now.lab.title}</h1>}
-        <Shelf />
-        <Chooser run={now} />
+        {runList.value.length < 2 ? <h1>{current.lab.title}</h1> : <h1 class="visually-hidden">{current.lab.title}</h1>}
+        <RunList />
+        <Toolbar run={current} />
       </header>
       <main>
-        <Sent />
-        <Changed run={now} />
-        {place.value !== null && <Lesson run={now} />}
-        {about === null ? (
+        <SharedRunStatus />
+        <WhatIfBanner run={current} />
+        {cardIndex.value !== null && <Lesson run={current} />}
+        {subject === null ? (
           <div class="headline">
-            <p class="said">No partition, no picture.</p>
-            <p class="under">The table of all events tells what happened.</p>
+            <p class="summary">No partition, no picture.</p>
+            <p class="detail">The table of all events tells what happened.</p>
           </div>
         ) : (
           <>
-            <Headline run={now} about={about} />
-            <Picture run={now} subject={about} beside={before.value}>
-              {(sheet) => <Player run={now} sheet={sheet} />}
+            <Headline run={current} subject={subject} />
+            <Picture run={current} subject={subject} compared={previousRun.value}>
+              {(layout) => <Player run={current} layout={layout} />}
             </Picture>
-            <Compare run={now} about={about} />
-            {place.value === null && <Because run={now} about={about} />}
-            {place.value === null && <WhatIf run={now} />}
+            <Compare run={current} subject={subject} />
+            {cardIndex.value === null && <Explanation run={current} subject={subject} />}
+            {cardIndex.value === null && <WhatIf run={current} />}
           </>
         )}
-        <Gallery run={now} />
-        <Workshop run={now} />
-        <Tables run={now} />
+        <Gallery run={current} />
+        <Editor run={current} />
+        <Tables run={current} />
       </main>
       <footer>
-        <button type="button" onClick={() => savePicture(now)}>
+        <button type="button" onClick={() => savePicture(current)}>
           save the picture
         </button>{" "}
-        <HandIn run={now} /> <code>{now.reproduce}</code> <span>digest</span> <code>{now.digest}</code>
+        <Share run={current} /> <code>{current.reproduce}</code> <span>digest</span> <code>{current.digest}</code>
       </footer>
     </div>
   );
@@ -77,37 +88,37 @@ const KINDS = {
 function savePicture(run: Run): void {
   const picture = document.querySelector<SVGSVGElement>(".picture > svg");
   const pattern = document.querySelector<SVGElement>("#hatching");
-  const sentence = document.querySelector(".said")?.textContent ?? "";
+  const sentence = document.querySelector(".summary")?.textContent ?? "";
   if (picture === null || pattern === null) return;
-  save(`${run.lab.name}.svg`, "image/svg+xml", svgOf(picture, pattern, sentence));
+  save(`${run.lab.name}.svg`, "image/svg+xml", exportSvg(picture, pattern, sentence));
 }
 
-/** The name of a message that there is. */
-function exampleOf({ messages }: Run): string {
+/** Returns the name of an existing message, for the search field's placeholder. */
+function exampleMessage({ messages }: Run): string {
   return messages.sent.length === 0 ? "a message" : messageName(messages, Math.min(250, messages.sent.length >> 1));
 }
 
-function Chooser({ run }: { run: Run }) {
+function Toolbar({ run }: { run: Run }) {
   const subjects = subjectsOf(run);
-  const now = subject.value === null ? "" : subjectKey(run, subject.value);
+  const current = currentSubject.value === null ? "" : subjectKey(run, currentSubject.value);
   return (
     <div class="chooser">
       <label>
-        <span class="unseen">Picture</span>
+        <span class="visually-hidden">Picture</span>
         <select
-          value={now}
+          value={current}
           onChange={(event) => {
-            const next = subjects.find((about) => subjectKey(run, about) === event.currentTarget.value);
-            if (next !== undefined) choose(next);
+            const next = subjects.find((subject) => subjectKey(run, subject) === event.currentTarget.value);
+            if (next !== undefined) selectSubject(next);
           }}
         >
           {(Object.keys(KINDS) as (keyof typeof KINDS)[]).map((kind) => {
-            const some = subjects.filter((about) => about.kind === kind);
+            const some = subjects.filter((subject) => subject.kind === kind);
             return some.length === 0 ? null : (
               <optgroup key={kind} label={KINDS[kind].title}>
-                {some.map((about) => (
-                  <option key={subjectKey(run, about)} value={subjectKey(run, about)}>
-                    {subjectName(run, about)} · {KINDS[kind].word}
+                {some.map((subject) => (
+                  <option key={subjectKey(run, subject)} value={subjectKey(run, subject)}>
+                    {subjectName(run, subject)} · {KINDS[kind].word}
                   </option>
                 ))}
               </optgroup>
@@ -117,12 +128,12 @@ function Chooser({ run }: { run: Run }) {
       </label>
       <span>seed {run.lab.seed}</span>
       <label class="follow-field">
-        <span class="unseen">Follow a message</span>
+        <span class="visually-hidden">Follow a message</span>
         <input
           type="search"
-          placeholder={`follow ${exampleOf(run)}`}
-          value={followed.value}
-          onChange={(event) => (followed.value = event.currentTarget.value.trim())}
+          placeholder={`follow ${exampleMessage(run)}`}
+          value={followedName.value}
+          onChange={(event) => (followedName.value = event.currentTarget.value.trim())}
         />
       </label>
       <button type="button" aria-pressed={covered.value} onClick={() => (covered.value = !covered.value)}>
@@ -135,15 +146,17 @@ function Chooser({ run }: { run: Run }) {
   );
 }
 
-function Headline({ run, about }: { run: Run; about: Subject }) {
-  const { said, alarm, under } = headlineOf(run, about, time.value);
+function Headline({ run, subject }: { run: Run; subject: Subject }) {
+  const { summary, warning, detail } = headlineOf(run, subject, time.value);
   return (
     <div class="headline" aria-live={playing.value ? "off" : "polite"}>
-      <p class="said">
-        {said} {alarm !== "" && <em>{alarm}</em>}
+      <p class="summary">
+        {summary} {warning !== "" && <em>{warning}</em>}
       </p>
-      <p class="under">
-        {followed.value !== "" && message.value === null ? `No message is named ${followed.value}.` : under}
+      <p class="detail">
+        {followedName.value !== "" && followedMessage.value === null
+          ? `No message is named ${followedName.value}.`
+          : detail}
       </p>
     </div>
   );

@@ -1,34 +1,34 @@
-/** The keyboard, and presenter remotes, which send PageUp and PageDown. */
+/** Keyboard shortcuts, including the PageUp and PageDown keys of presenter remotes. */
 
-import { begin, end, place, turn } from "../lesson/lesson.tsx";
-import { covered, followed, goTo, playing, projector, run, step } from "./state.ts";
+import { cardIndex, endLesson, navigateLesson, startLesson } from "../lesson/lesson.tsx";
+import { covered, followedName, goTo, playing, projector, run, stepPlayhead } from "./state.ts";
 
 export function listenToKeys(): void {
   document.addEventListener("keydown", (event) => {
     if (event.ctrlKey || event.metaKey || event.altKey || isTyping(event.target)) return;
-    const done = press(event);
-    if (done) event.preventDefault();
+    const handled = handleKey(event);
+    if (handled) event.preventDefault();
   });
 }
 
-/** Where keys have a meaning of their own. */
+/** True for form fields that handle keys themselves. */
 function isTyping(target: EventTarget | null): boolean {
   return target instanceof HTMLElement && target.matches("textarea, select, input:not([type=range])");
 }
 
-function press(event: KeyboardEvent): boolean {
+function handleKey(event: KeyboardEvent): boolean {
   const onButton = event.target instanceof HTMLElement && event.target.matches("button, summary, a");
   switch (event.key) {
     case "ArrowLeft":
     case "ArrowRight":
-      if (!event.shiftKey && turn(event.key === "ArrowRight")) return true;
-      step(event.key === "ArrowRight", event.shiftKey);
+      if (!event.shiftKey && navigateLesson(event.key === "ArrowRight")) return true;
+      stepPlayhead(event.key === "ArrowRight", event.shiftKey);
       return true;
     case "PageUp":
     case "PageDown":
-      if (turn(event.key === "PageDown")) return true;
-      if (!pictureIsInSight()) return false;
-      step(event.key === "PageDown", false);
+      if (navigateLesson(event.key === "PageDown")) return true;
+      if (!isPictureVisible()) return false;
+      stepPlayhead(event.key === "PageDown", false);
       return true;
     case "Home":
     case "End":
@@ -43,22 +43,22 @@ function press(event: KeyboardEvent): boolean {
       projector.value = !projector.value;
       return true;
     case "l":
-      if (place.value !== null) end();
-      else if (run.value !== null) begin(run.value);
+      if (cardIndex.value !== null) endLesson();
+      else if (run.value !== null) startLesson(run.value);
       return true;
     case "c":
       covered.value = !covered.value;
       return true;
     case "Escape":
-      followed.value = "";
+      followedName.value = "";
       return true;
     default:
       return false;
   }
 }
 
-/** Farther down, these keys scroll, as everywhere. */
-function pictureIsInSight(): boolean {
+/** Once the picture has scrolled out of view, PageUp and PageDown scroll as usual. */
+function isPictureVisible(): boolean {
   const picture = document.querySelector(".picture")?.getBoundingClientRect();
   return picture !== undefined && picture.top >= -picture.height / 2;
 }

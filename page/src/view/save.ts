@@ -1,4 +1,4 @@
-/** Gives the reader a file that the page has made. */
+/** Downloads generated text as a file. */
 export function save(name: string, type: string, text: string): void {
   const link = document.createElement("a");
   link.href = URL.createObjectURL(new Blob([text], { type }));

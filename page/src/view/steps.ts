@@ -1,20 +1,20 @@
-/** Puts a step into the text of a scenario, and leaves all else in it as people wrote it. */
+/** Inserts a step into a scenario's text, preserving its formatting and comments. */
 
-/** Where each step of the scenario ends in its text; empty if there are none, or the text is no scenario. */
+/** Returns the end offset of each top-level step; empty if the text has no steps. */
 export function stepEnds(text: string): number[] {
   const ends: number[] = [];
-  // What is open, from the outside: `{`, `[`, or `s` for the list of steps.
+  // Stack of open brackets: `{`, `[`, or `s` for the list of steps.
   const open: string[] = [];
   let key = "";
-  // Strings and comments are taken whole, whatever stands in them.
+  // Match strings and comments as single tokens, so that brackets inside them are ignored.
   for (const part of text.matchAll(/"(?:[^"\\]|\\.)*"|\/\/[^\n]*|\/\*.*?\*\/|[{}[\]]/gs)) {
-    const [word, at] = [part[0], part.index];
-    if (word.startsWith("/")) continue;
-    if (word.startsWith('"')) {
-      key = word;
-    } else if (word === "{" || word === "[") {
-      open.push(word === "[" && key === '"steps"' && open.join("") === "{" ? "s" : word);
-    } else if (word === "}" || word === "]") {
+    const [token, at] = [part[0], part.index];
+    if (token.startsWith("/")) continue;
+    if (token.startsWith('"')) {
+      key = token;
+    } else if (token === "{" || token === "[") {
+      open.push(token === "[" && key === '"steps"' && open.join("") === "{" ? "s" : token);
+    } else if (token === "}" || token === "]") {
       open.pop();
       if (open.join("") === "{s") ends.push(at + 1);
     }
@@ -22,8 +22,8 @@ export function stepEnds(text: string): number[] {
   return ends;
 }
 
-/** The text with another step after the one with this place, counted from 0. */
-export function withStep(text: string, after: number, step: Readonly<Record<string, string>>): string {
+/** Inserts a step after the one with index `after`. */
+export function insertStep(text: string, after: number, step: Readonly<Record<string, string>>): string {
   const ends = stepEnds(text);
   const end = ends[Math.min(after, ends.length - 1)];
   if (end === undefined) return text;

@@ -1,6 +1,6 @@
-/** The picture as an SVG file for slides and papers: what it looks like stands in it, so any program can show it. */
+/** Exports the picture as a standalone SVG file with inline styles. */
 
-/** What a picture needs of its styles. */
+/** CSS properties to inline. */
 const STYLES = [
   "fill",
   "stroke",
@@ -18,8 +18,8 @@ const STYLES = [
 
 const SVG = "http://www.w3.org/2000/svg";
 
-/** Writes the picture with its sentence above it. */
-export function svgOf(picture: SVGSVGElement, pattern: SVGElement, sentence: string): string {
+/** Serializes the picture with its headline above it. */
+export function exportSvg(picture: SVGSVGElement, pattern: SVGElement, sentence: string): string {
   const { width, height } = picture.getBoundingClientRect();
   const styles = getComputedStyle(picture);
   const em = Number.parseFloat(styles.fontSize);
@@ -27,29 +27,35 @@ export function svgOf(picture: SVGSVGElement, pattern: SVGElement, sentence: str
   const file = document.createElementNS(SVG, "svg");
   file.setAttribute("xmlns", SVG);
   file.setAttribute("viewBox", `${-em} ${-head} ${width + 2 * em} ${height + head + em}`);
-  const ground = document.createElementNS(SVG, "rect");
-  const paper = getComputedStyle(document.documentElement).backgroundColor;
-  for (const [name, value] of Object.entries({ x: -em, y: -head, width: "100%", height: "100%", fill: paper })) {
-    ground.setAttribute(name, String(value));
+  const background = document.createElementNS(SVG, "rect");
+  const backgroundColor = getComputedStyle(document.documentElement).backgroundColor;
+  for (const [name, value] of Object.entries({
+    x: -em,
+    y: -head,
+    width: "100%",
+    height: "100%",
+    fill: backgroundColor,
+  })) {
+    background.setAttribute(name, String(value));
   }
   const title = document.createElementNS(SVG, "text");
   title.textContent = sentence;
   title.setAttribute("y", String(-em));
   title.setAttribute("style", `font: 700 ${em * 2}px ${styles.fontFamily}; fill: ${styles.color}`);
-  const parts = [...picture.children].map((part) => still(part));
-  file.append(still(pattern), ground, title, ...parts);
+  const parts = [...picture.children].map((part) => cloneWithStyles(part));
+  file.append(cloneWithStyles(pattern), background, title, ...parts);
   return new XMLSerializer().serializeToString(file);
 }
 
-/** A copy that keeps its looks without a style sheet. */
-function still(element: Element): Element {
+/** Clones an element with its computed styles inlined. */
+function cloneWithStyles(element: Element): Element {
   const copy = element.cloneNode(true) as Element;
   const copies = [copy, ...copy.querySelectorAll("*")];
-  [element, ...element.querySelectorAll("*")].forEach((original, place) => {
+  [element, ...element.querySelectorAll("*")].forEach((original, index) => {
     const styles = getComputedStyle(original);
-    const kept = STYLES.map((name) => `${name}:${styles.getPropertyValue(name)}`);
-    copies[place].removeAttribute("class");
-    copies[place].setAttribute("style", kept.join(";"));
+    const declarations = STYLES.map((name) => `${name}:${styles.getPropertyValue(name)}`);
+    copies[index].removeAttribute("class");
+    copies[index].setAttribute("style", declarations.join(";"));
   });
   return copy;
 }

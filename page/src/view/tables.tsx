@@ -1,46 +1,46 @@
-/** What the pictures show, as tables: for screen readers, and for people who know them from Kafka UI. */
+/** The run's data as tables, for screen readers and for users of Kafka UI. */
 
 import type { ComponentChildren } from "preact";
 import { useMemo, useState } from "preact/hooks";
+import { formatCount, formatTime, pluralize } from "../run/format.ts";
 import { logEnd } from "../run/logs.ts";
-import { countAt, messageName, NEVER, unread } from "../run/messages.ts";
+import { countAt, messageName, NEVER, unreadCurve } from "../run/messages.ts";
 import { firstReads } from "../run/reads.ts";
+import { replicaLabel, replicaStates } from "../run/replica-state.ts";
 import { brokerName, type Run } from "../run/run.ts";
-import { type Micros, placeAfter, spanAt } from "../run/spans.ts";
-import { standings, word } from "../run/standing.ts";
-import { count, exactly, many } from "../run/words.ts";
+import { type Micros, spanAt, upperBound } from "../run/spans.ts";
 import { Frames } from "./frames.tsx";
-import { followed, goTo, time } from "./state.ts";
+import { followedName, goTo, time } from "./state.ts";
 
 export function Tables({ run }: { run: Run }) {
   return (
     <div class="tables">
       {run.violations.length > 0 && (
-        <Part title={`What the checkers found: ${list(run)}`}>
+        <Section title={`What the checkers found: ${list(run)}`}>
           <Findings run={run} />
-        </Part>
+        </Section>
       )}
       {run.frames.sent.length > 0 && (
-        <Part title="Slow motion: frames on their way">
+        <Section title="Slow motion: frames on their way">
           <Frames run={run} />
-        </Part>
+        </Section>
       )}
-      <Part title="What happened">
+      <Section title="What happened">
         <Timeline run={run} />
-      </Part>
-      <Part title="Topics and replicas">
+      </Section>
+      <Section title="Topics and replicas">
         <Topics run={run} />
         <Settings run={run} />
-      </Part>
+      </Section>
       {run.groups.length > 0 && (
-        <Part title="Groups">
+        <Section title="Groups">
           <Groups run={run} />
-        </Part>
+        </Section>
       )}
       {run.messages.sent.length > 0 && (
-        <Part title="Messages">
+        <Section title="Messages">
           <Messages run={run} />
-        </Part>
+        </Section>
       )}
     </div>
   );
@@ -50,14 +50,14 @@ function list(run: Run): string {
   return [...new Set(run.violations.map(({ name }) => name))].join(", ");
 }
 
-/** A part that is only made when somebody opens it. */
-function Part({ title, children }: { title: string; children: ComponentChildren }) {
+/** A collapsible section that is rendered only while open. */
+function Section({ title, children }: { title: string; children: ComponentChildren }) {
   const [open, setOpen] = useState(false);
   return (
     <details onToggle={(event) => setOpen(event.currentTarget.open)}>
       <summary>{title}</summary>
       {open && (
-        // biome-ignore lint/a11y/noNoninteractiveTabindex: who has no mouse scrolls it with the arrow keys.
+        // biome-ignore lint/a11y/noNoninteractiveTabindex: keyboard users need focus to scroll it.
         <section class="scroll" aria-label={title} tabIndex={0}>
           {children}
         </section>
@@ -66,13 +66,13 @@ function Part({ title, children }: { title: string; children: ComponentChildren 
   );
 }
 
-function Table({ caption, heads, children }: { caption: string; heads: string[]; children: ComponentChildren }) {
+function Table({ caption, headings, children }: { caption: string; headings: string[]; children: ComponentChildren }) {
   return (
     <table>
       <caption>{caption}</caption>
       <thead>
         <tr>
-          {heads.map((head) => (
+          {headings.map((head) => (
             <th key={head} scope="col">
               {head}
             </th>
@@ -87,7 +87,7 @@ function Table({ caption, heads, children }: { caption: string; heads: string[];
 function Moment({ at }: { at: Micros }) {
   return (
     <button type="button" onClick={() => goTo(at)}>
-      {exactly(at)}
+      {formatTime(at)}
     </button>
   );
 }
@@ -98,7 +98,7 @@ function Findings({ run }: { run: Run }) {
       {run.violations.map((found) => (
         <li key={`${found.name} ${found.subject} ${found.at}`}>
           <strong class={found.promised ? "bad" : ""}>{found.name}</strong> on {found.subject}
-          {found.count > 1 && `, ${count(found.count)} times`}, at <Moment at={found.at} />{" "}
+          {found.count > 1 && `, ${formatCount(found.count)} times`}, at <Moment at={found.at} />{" "}
           {found.promised ? "The configuration promised that this cannot happen." : `Not promised: ${found.reason}.`}
           <p>{found.explanation}</p>
           {found.remedy !== null && <p>What would have prevented it: {found.remedy}.</p>}
@@ -108,21 +108,24 @@ function Findings({ run }: { run: Run }) {
   );
 }
 
-/** So many rows before and after the playhead; a run can have a hundred thousand. */
+/** Number of rows shown around the playhead; a run can have a hundred thousand. */
 const ROWS = 150;
 
-function near(places: number, now: number, rows = ROWS): { first: number; next: number } {
-  const first = Math.max(0, Math.min(now - Math.ceil(rows / 2), places - rows));
-  return { first, next: Math.min(places, first + rows) };
+function rowWindow(total: number, now: number, rows = ROWS): { first: number; next: number } {
+  const first = Math.max(0, Math.min(now - Math.ceil(rows / 2), total - rows));
+  return { first, next: Math.min(total, first + rows) };
 }
 
 function Timeline({ run }: { run: Run }) {
-  const told = run.facts.filter(({ text }) => text !== "");
-  const now = placeAfter(told, time.value, ({ at }) => at);
-  const { first, next } = near(told.length, now);
+  const events = run.facts.filter(({ text }) => text !== "");
+  const now = upperBound(events, time.value, ({ at }) => at);
+  const { first, next } = rowWindow(events.length, now);
   return (
-    <Table caption={`${many(told.length, "event")}, ${first + 1} to ${next} shown`} heads={["Time", "Who", "What"]}>
-      {told.slice(first, next).map((fact, row) => (
+    <Table
+      caption={`${pluralize(events.length, "event")}, ${first + 1} to ${next} shown`}
+      headings={["Time", "Who", "What"]}
+    >
+      {events.slice(first, next).map((fact, row) => (
         <tr
           key={fact.index}
           class={first + row >= now ? "later" : ""}
@@ -143,15 +146,15 @@ function Topics({ run }: { run: Run }) {
   const ids = (list: readonly number[]) => (list.length === 0 ? "none" : list.join(","));
   return (
     <Table
-      caption={`Partitions at ${exactly(time.value)}`}
-      heads={["Partition", "Leader", "Epoch", "Replicas", "ISR", "ELR", "Replicas and their logs"]}
+      caption={`Partitions at ${formatTime(time.value)}`}
+      headings={["Partition", "Leader", "Epoch", "Replicas", "ISR", "ELR", "Replicas and their logs"]}
     >
       {run.partitions.map((partition) => {
         const { leader, epoch, replicas, isr, elr } = spanAt(partition.history, time.value).value;
         const logs = replicas.map((broker) => {
           const log = run.logs.find((log) => log.broker === broker && log.partition === partition.index);
-          const standing = spanAt(standings(run, partition, broker), time.value).value;
-          return `${brokerName(run, broker)} ${word(standing)}, log end ${count(logEnd(log, time.value))}`;
+          const replicaState = spanAt(replicaStates(run, partition, broker), time.value).value;
+          return `${brokerName(run, broker)} ${replicaLabel(replicaState)}, log end ${formatCount(logEnd(log, time.value))}`;
         });
         return (
           <tr key={partition.name}>
@@ -169,22 +172,25 @@ function Topics({ run }: { run: Run }) {
   );
 }
 
-/** What was set for topics and brokers, as it stands at the playhead. */
+/** Topic and broker settings in effect at the playhead. */
 function Settings({ run }: { run: Run }) {
   const set = new Map<string, string>();
-  for (const { at, kind, told } of run.facts) {
+  for (const { at, kind, raw } of run.facts) {
     if (at > time.value) break;
-    if (kind === "topic" && told.exists === false) {
-      for (const key of set.keys()) if (key.startsWith(`topic ${told.topic}\n`)) set.delete(key);
-    } else if (kind === "setting" && told.value == null) {
-      set.delete(`${told.resource}\n${told.name}`);
+    if (kind === "topic" && raw.exists === false) {
+      for (const key of set.keys()) if (key.startsWith(`topic ${raw.topic}\n`)) set.delete(key);
+    } else if (kind === "setting" && raw.value == null) {
+      set.delete(`${raw.resource}\n${raw.name}`);
     } else if (kind === "setting") {
-      set.set(`${told.resource}\n${told.name}`, told.value ?? "");
+      set.set(`${raw.resource}\n${raw.name}`, raw.value ?? "");
     }
   }
   if (set.size === 0) return null;
   return (
-    <Table caption={`Settings of topics and brokers at ${exactly(time.value)}`} heads={["Of", "Setting", "Value"]}>
+    <Table
+      caption={`Settings of topics and brokers at ${formatTime(time.value)}`}
+      headings={["Of", "Setting", "Value"]}
+    >
       {[...set].map(([key, value]) => (
         <tr key={key}>
           <th scope="row">{key.split("\n")[0]}</th>
@@ -199,8 +205,8 @@ function Settings({ run }: { run: Run }) {
 function Groups({ run }: { run: Run }) {
   return (
     <Table
-      caption={`Groups at ${exactly(time.value)}`}
-      heads={["Group", "State", "Partition", "Member", "Not read yet"]}
+      caption={`Groups at ${formatTime(time.value)}`}
+      headings={["Group", "State", "Partition", "Member", "Not read yet"]}
     >
       {run.groups.flatMap((group) => {
         const { state, owners } = spanAt(group.history, time.value).value;
@@ -214,7 +220,9 @@ function Groups({ run }: { run: Run }) {
             <td>
               {partition === null
                 ? ""
-                : count(countAt(unread(run.messages, [partition], firstReads(run, group.members)), time.value))}
+                : formatCount(
+                    countAt(unreadCurve(run.messages, [partition], firstReads(run, group.members)), time.value),
+                  )}
             </td>
           </tr>
         ));
@@ -225,12 +233,12 @@ function Groups({ run }: { run: Run }) {
 
 function Messages({ run }: { run: Run }) {
   const { messages } = run;
-  const { first, next } = near(
+  const { first, next } = rowWindow(
     messages.sent.length,
-    placeAfter(messages.sent, time.value, (at) => at),
+    upperBound(messages.sent, time.value, (at) => at),
     40,
   );
-  const moment = (at: Micros) => (at === NEVER ? "never" : exactly(at));
+  const moment = (at: Micros) => (at === NEVER ? "never" : formatTime(at));
   const reads = useMemo(
     () =>
       firstReads(
@@ -242,8 +250,8 @@ function Messages({ run }: { run: Run }) {
   const rows = Array.from({ length: next - first }, (_, row) => first + row);
   return (
     <Table
-      caption={`${many(messages.sent.length, "message")}, those around ${exactly(time.value)}`}
-      heads={[
+      caption={`${pluralize(messages.sent.length, "message")}, those around ${formatTime(time.value)}`}
+      headings={[
         "Message",
         ...(messages.key === null ? [] : ["Key"]),
         "Partition",
@@ -254,20 +262,20 @@ function Messages({ run }: { run: Run }) {
         "Lost",
       ]}
     >
-      {rows.map((place) => (
-        <tr key={place} class={messages.sent[place] > time.value ? "later" : ""}>
+      {rows.map((index) => (
+        <tr key={index} class={messages.sent[index] > time.value ? "later" : ""}>
           <th scope="row">
-            <button type="button" onClick={() => (followed.value = messageName(messages, place))}>
-              {messageName(messages, place)}
+            <button type="button" onClick={() => (followedName.value = messageName(messages, index))}>
+              {messageName(messages, index)}
             </button>
           </th>
-          {messages.key !== null && <td>{messages.key[place] < 0 ? "none" : `k${messages.key[place]}`}</td>}
-          <td>{run.partitions[messages.partition[place]]?.name ?? "none"}</td>
-          <td>{messages.offset[place] < 0 ? "none" : messages.offset[place]}</td>
-          <td>{moment(messages.sent[place])}</td>
-          <td>{moment(messages.acked[place])}</td>
-          <td>{moment(reads[place])}</td>
-          <td class="bad">{messages.gone[place] === NEVER ? "" : `at ${exactly(messages.gone[place])}`}</td>
+          {messages.key !== null && <td>{messages.key[index] < 0 ? "none" : `k${messages.key[index]}`}</td>}
+          <td>{run.partitions[messages.partition[index]]?.name ?? "none"}</td>
+          <td>{messages.offset[index] < 0 ? "none" : messages.offset[index]}</td>
+          <td>{moment(messages.sent[index])}</td>
+          <td>{moment(messages.acked[index])}</td>
+          <td>{moment(reads[index])}</td>
+          <td class="bad">{messages.lostAt[index] === NEVER ? "" : `at ${formatTime(messages.lostAt[index])}`}</td>
         </tr>
       ))}
     </Table>

@@ -1,71 +1,71 @@
-/** Step back and branch: something else happens at the playhead, and the run that follows stands beside this one. */
+/** Controls for branching: insert an action at the playhead and compare the resulting run with this one. */
 
 import { signal } from "@preact/signals";
 import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
+import { formatClock } from "../run/format.ts";
 import type { Run } from "../run/run.ts";
-import { clock } from "../run/words.ts";
-import { branchOf, type Deed, MARK, marksOf, slotsOf } from "../scenario/branch.ts";
-import { choicesFor } from "../scenario/deeds.ts";
-import { neat } from "../scenario/neat.ts";
-import { scenarioOf } from "../scenario/sheet.ts";
-import { branching, runAgain, runner, running } from "./again.ts";
-import { before, goTo, show, run as shown, time } from "./state.ts";
-import { Trouble } from "./trouble.tsx";
-import { edits } from "./workshop.tsx";
+import { choicesFor } from "../scenario/actions.ts";
+import { createBranch, timedStepsOf, WHAT_IF_PREFIX, type WhatIfAction, whatIfLabels } from "../scenario/branch.ts";
+import { formatScenario } from "../scenario/format.ts";
+import { scenarioOf } from "../scenario/scenario.ts";
+import { editorOpen } from "./editor.tsx";
+import { branching, rerun, runner, running } from "./rerun.ts";
+import { RunError } from "./run-error.tsx";
+import { run as currentRun, goTo, previousRun, show, time } from "./state.ts";
 
 /** The process whose menu is open, or `COMMAND`. */
 const chosen = signal<string | null>(null);
 const COMMAND = "a command";
 
-async function branch(run: Run, deed: Deed): Promise<void> {
+async function branch(run: Run, action: WhatIfAction): Promise<void> {
   const simulator = runner.value;
   if (simulator === null) return;
   const { name, seed } = run.lab;
-  const { scenario, at } = branchOf(run, time.value, deed);
+  const { scenario, at } = createBranch(run, time.value, action);
   const request = { name, seed, set: [] };
-  await runAgain(simulator, { ...request, text: neat(scenario) }, at);
-  if (shown.value !== run) chosen.value = null;
-  if (deed.step?.command === undefined || shown.value === run) return;
-  const exit = /exited with (\d+), expected 0/.exec(shown.value?.why ?? "")?.[1];
-  if (exit === undefined) return goToAnswer(shown.value, deed.words);
-  // A command may refuse, and that is what the class wanted to see.
-  const refuses = { ...deed, step: { ...deed.step, exit: Number(exit) } };
+  await rerun(simulator, { ...request, text: formatScenario(scenario) }, at);
+  if (currentRun.value !== run) chosen.value = null;
+  if (action.step?.command === undefined || currentRun.value === run) return;
+  const exit = /exited with (\d+), expected 0/.exec(currentRun.value?.why ?? "")?.[1];
+  if (exit === undefined) return goToOutput(currentRun.value, action.words);
+  // A failing command is a valid result: rerun with its exit code as the expected one.
+  const expectingFailure = { ...action, step: { ...action.step, exit: Number(exit) } };
   show(run);
-  await runAgain(simulator, { ...request, text: neat(branchOf(run, at, refuses).scenario) }, at);
-  goToAnswer(shown.value, deed.words);
+  await rerun(simulator, { ...request, text: formatScenario(createBranch(run, at, expectingFailure).scenario) }, at);
+  goToOutput(currentRun.value, action.words);
 }
 
-/** To the end of a command, where its output is. */
-function goToAnswer(run: Run | null, words: string): void {
+/** Moves the playhead to the end of the inserted command, where its output is visible. */
+function goToOutput(run: Run | null, words: string): void {
   if (run === null) return;
-  const slot = slotsOf(run, scenarioOf(run.lab)).find(({ step }) => step.label === `${MARK}${words}`);
-  if (slot?.verb === "command") goTo(slot.to);
+  const timed = timedStepsOf(run, scenarioOf(run.lab)).find(({ step }) => step.label === `${WHAT_IF_PREFIX}${words}`);
+  if (timed?.verb === "command") goTo(timed.to);
 }
 
 export function WhatIf({ run }: { run: Run }) {
   const menu = useRef<HTMLDivElement>(null);
   const name = chosen.value;
-  // Before the next key is pressed: an effect that waits for the picture would lose what is typed until then.
+  // A layout effect, so that focus moves before the next keystroke; a normal effect would lose typed input.
   useLayoutEffect(() => {
     if (name === null) return;
     menu.current?.querySelector<HTMLElement>("button, input")?.focus();
-    // It starts while somebody chooses.
+    // Warm up the simulator while the user chooses.
     runner.peek()?.scenarios();
   }, [name]);
   useEffect(() => {
-    const press = ({ target }: MouseEvent) => {
+    const onClick = ({ target }: MouseEvent) => {
       const who = target instanceof Element ? target.closest("[data-who]")?.getAttribute("data-who") : null;
       if (who !== null && who !== undefined) chosen.value = who;
     };
-    document.addEventListener("click", press);
-    return () => document.removeEventListener("click", press);
+    document.addEventListener("click", onClick);
+    return () => document.removeEventListener("click", onClick);
   }, []);
   if (runner.value === null) return null;
   const names = [...run.nodes, ...run.clients].map(({ name }) => name);
   return (
     <section class="what-if" aria-label="What if">
-      <h2>At {clock(time.value)}, what if …</h2>
-      <div class="whom">
+      <h2>At {formatClock(time.value)}, what if …</h2>
+      <div class="targets">
         {[...names, COMMAND].map((other) => (
           <button
             type="button"
@@ -78,8 +78,8 @@ export function WhatIf({ run }: { run: Run }) {
         ))}
       </div>
       {name !== null && (
-        <div class="deeds" ref={menu}>
-          {name === COMMAND ? <Command run={run} /> : <Deeds run={run} name={name} />}
+        <div class="process-actions" ref={menu}>
+          {name === COMMAND ? <Command run={run} /> : <Actions run={run} name={name} />}
         </div>
       )}
       {running.value && (
@@ -90,12 +90,12 @@ export function WhatIf({ run }: { run: Run }) {
           </button>
         </p>
       )}
-      <div role="alert">{(branching.value || !edits.value) && <Trouble />}</div>
+      <div role="alert">{(branching.value || !editorOpen.value) && <RunError />}</div>
     </section>
   );
 }
 
-function Deeds({ run, name }: { run: Run; name: string }) {
+function Actions({ run, name }: { run: Run; name: string }) {
   return (
     <>
       <strong>{name}</strong>
@@ -108,7 +108,7 @@ function Deeds({ run, name }: { run: Run; name: string }) {
   );
 }
 
-/** A command as a lab sheet has it. What it prints stands beneath the picture. */
+/** Form for running a command line. Its output appears beneath the picture. */
 function Command({ run }: { run: Run }) {
   const start = (event: SubmitEvent) => {
     event.preventDefault();
@@ -130,14 +130,14 @@ function Command({ run }: { run: Run }) {
 
 const SERVER = "--bootstrap-server broker-1:9092";
 
-/** What somebody changed in this run, above its headline. */
-export function Changed({ run }: { run: Run }) {
-  const marks = marksOf(scenarioOf(run.lab));
-  const last = before.value;
+/** Banner above the headline that lists this run's what-if changes. */
+export function WhatIfBanner({ run }: { run: Run }) {
+  const marks = whatIfLabels(scenarioOf(run.lab));
+  const last = previousRun.value;
   const line = useRef<HTMLParagraphElement>(null);
   useLayoutEffect(() => {
-    // The button that was pressed is gone: whoever has no mouse goes on from here.
-    if (before.peek() !== null) line.current?.focus({ preventScroll: true });
+    // The pressed button no longer exists, so give keyboard users a new focus position.
+    if (previousRun.peek() !== null) line.current?.focus({ preventScroll: true });
   }, [run]);
   if (marks.length === 0) return null;
   return (
@@ -147,8 +147,8 @@ export function Changed({ run }: { run: Run }) {
         <button
           type="button"
           onClick={() => {
-            before.value = null;
-            show(last, { at: time.value, about: null });
+            previousRun.value = null;
+            show(last, { at: time.value, subject: null });
           }}
         >
           take it back

@@ -1,40 +1,40 @@
-/** Where a curve rises far above its usual level: those places get a number and a sentence. */
+/** Finds the peaks of a curve, which get a label in the picture. */
 
 import type { Curve } from "../run/messages.ts";
 import type { Micros } from "../run/spans.ts";
 
-export interface Hill {
+export interface Peak {
   readonly from: Micros;
-  /** When the first of them went. */
+  /** Time at which the count started to fall from its maximum. */
   readonly top: Micros;
   readonly count: number;
-  /** When hardly anything of it was left; absent if that never happened. */
+  /** Time at which the count had fallen to a twentieth of the maximum; null if it never did. */
   readonly over: Micros | null;
 }
 
-export function hillsOf(curve: Curve, least = 15): Hill[] {
-  const high = Math.max(least, curve.most / 4);
-  const hills: Hill[] = [];
-  let hill: Hill | null = null as Hill | null;
+export function findPeaks(curve: Curve, min = 15): Peak[] {
+  const high = Math.max(min, curve.max / 4);
+  const peaks: Peak[] = [];
+  let peak: Peak | null = null as Peak | null;
   let low: Micros = 0;
   for (let i = 0; i < curve.at.length; i++) {
     const [at, count] = [curve.at[i], curve.count[i]];
-    // They stay as many until the next one comes or goes.
+    // The count is constant until the next change.
     const until = curve.at[i + 1] ?? at;
-    if (hill === null) {
+    if (peak === null) {
       if (count <= high / 8) low = at;
-      if (count >= high) hill = { from: low, top: until, count, over: null };
-    } else if (count >= hill.count) {
-      hill = { ...hill, top: until, count };
-    } else if (count <= hill.count / 20) {
-      hills.push({ ...hill, over: at });
-      [hill, low] = [null, at];
+      if (count >= high) peak = { from: low, top: until, count, over: null };
+    } else if (count >= peak.count) {
+      peak = { ...peak, top: until, count };
+    } else if (count <= peak.count / 20) {
+      peaks.push({ ...peak, over: at });
+      [peak, low] = [null, at];
     }
   }
-  return hill === null ? hills : [...hills, hill];
+  return peak === null ? peaks : [...peaks, peak];
 }
 
-/** The curve as the data of an SVG path: for each pixel the highest value in it, so nothing short is left out. */
+/** Returns SVG path data for the curve. Uses the maximum in each pixel, so short spikes stay visible. */
 export function curvePath(
   curve: Curve,
   x0: number,
@@ -46,7 +46,7 @@ export function curvePath(
   let [pixel, highest, last, i] = [x0, 0, 0, 0];
   const put = (to: number) => {
     parts.push(`L${pixel} ${y(highest)}`);
-    // Between two changes, they stay as many.
+    // The count is constant between two changes.
     if (to > pixel + 1) parts.push(`V${y(last)}H${to - 1}`);
   };
   for (; i < curve.at.length; i++) {

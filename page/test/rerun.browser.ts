@@ -1,4 +1,7 @@
-/** Running again in the page. `page/build-wasm` makes the real simulator; where it was not built, its tests are skipped. */
+/**
+ * Tests of running scenarios in the page. Those that need the real simulator are skipped until `page/build-wasm` has
+ * run.
+ */
 
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
@@ -6,28 +9,28 @@ import { after, before, test } from "node:test";
 import { AxeBuilder } from "@axe-core/playwright";
 import type { Browser, Page } from "playwright-core";
 import { launch, MODULE, open, pageWithModule } from "./browser.ts";
-import { filmOf, KILLED } from "./film.ts";
-import { moduleThat } from "./module.ts";
+import { buildFilm, KILLED } from "./film.ts";
+import { mockModule } from "./module.ts";
 
 const skip = existsSync(MODULE) ? false : `there is no ${MODULE}: page/build-wasm builds it`;
 
 let browser: Browser;
-let address = "";
+let url = "";
 
 before(async () => {
   browser = await launch();
-  if (skip === false) address = pageWithModule(MODULE);
+  if (skip === false) url = pageWithModule(MODULE);
 });
 after(() => browser?.close());
 
 const digest = (page: Page) => page.getByRole("contentinfo").locator("code").last().innerText();
 
-test("without a film, the page asks its simulator for one; changed, the next one stands beside it", async () => {
+test("a page without a film simulates one, and an edited run is compared with it", async () => {
   const text = '{\n  "title": "A test",\n  "steps": [\n    { "wait": "10s" }\n  ]\n}';
-  const first = { ...filmOf({ facts: KILLED }), scenario: { name: "test", title: "A test", seed: 7, text } };
+  const first = { ...buildFilm({ facts: KILLED }), scenario: { name: "test", title: "A test", seed: 7, text } };
   const scenarios = JSON.stringify([{ folder: "labs", name: "test", text }]);
   const page = await openWith({ run: JSON.stringify(first), scenarios });
-  assert.equal(await page.locator(".said").innerText(), "In sync: 2 and 3. 1 is out.");
+  assert.equal(await page.locator(".summary").innerText(), "In sync: 2 and 3. 1 is out.");
   await page.getByText("Change it, and run it again").press("Enter");
   await page.getByRole("button", { name: "Add this step" }).press("Enter");
   assert.deepEqual(JSON.parse(await page.getByLabel("Scenario").inputValue()).steps, [
@@ -38,7 +41,7 @@ test("without a film, the page asks its simulator for one; changed, the next one
   assert.match(await page.getByRole("region", { name: "The run before" }).innerText(), /Both runs tell the same/);
 });
 
-test("a simulator that gives no film says why", async () => {
+test("shows the simulator's rejection or crash", async () => {
   const refused = { text: "no such field", line: 1, column: 2, shown: "error: no such field\n  ^" };
   const scenarios = JSON.stringify([{ folder: "labs", name: "test", text: "{}" }]);
   const page = await openWith({ run: JSON.stringify({ refused }), scenarios });
@@ -47,32 +50,32 @@ test("a simulator that gives no film says why", async () => {
   assert.match(await crashed.getByRole("alert").innerText(), /an assertion failed/);
 });
 
-async function openWith(answers: { run: string; scenarios: string }): Promise<Page> {
-  const { page, complaints } = await open(browser, pageWithModule(moduleThat(answers)));
-  assert.deepEqual(complaints, []);
+async function openWith(responses: { run: string; scenarios: string }): Promise<Page> {
+  const { page, problems } = await open(browser, pageWithModule(mockModule(responses)));
+  assert.deepEqual(problems, []);
   return page;
 }
 
 test("a page without a film runs the first lab, with the program's digest", { skip }, async () => {
-  const { page, complaints } = await open(browser, address);
-  assert.equal(await page.locator(".said").innerText(), "In sync: 2 and 3. 1 is out.");
+  const { page, problems } = await open(browser, url);
+  assert.equal(await page.locator(".summary").innerText(), "In sync: 2 and 3. 1 is out.");
   assert.equal(await digest(page), "b30e37a02a3d68e73d11eb694793a607a8");
-  assert.deepEqual(complaints, []);
+  assert.deepEqual(problems, []);
 });
 
-test("a mistake in a scenario is shown with its place, and the page stays as it was", { skip }, async () => {
-  const { page } = await open(browser, address);
+test("a scenario error is shown with its location and keeps the current run", { skip }, async () => {
+  const { page } = await open(browser, url);
   await page.getByText("Change it, and run it again").press("Enter");
   await page.getByLabel("Scenario").fill('{\n  "cluster": { "brokerz": 3 }\n}');
   await page.getByRole("button", { name: "Run it" }).press("Enter");
-  const said = page.getByRole("alert").filter({ hasText: "brokerz" });
-  await said.waitFor();
-  assert.match(await said.innerText(), /\^/);
+  const message = page.getByRole("alert").filter({ hasText: "brokerz" });
+  await message.waitFor();
+  assert.match(await message.innerText(), /\^/);
   assert.equal(await digest(page), "b30e37a02a3d68e73d11eb694793a607a8");
 });
 
-test("a link leads to the same changed run, and what was changed can be taken back", { skip }, async () => {
-  const { page, complaints } = await open(browser, address);
+test("a branch can be shared as a link and undone", { skip }, async () => {
+  const { page, problems } = await open(browser, url);
   await page.getByRole("slider", { name: "Time" }).press("Home");
   await page.keyboard.press("ArrowRight");
   const whatIf = page.getByRole("region", { name: "What if" });
@@ -86,18 +89,18 @@ test("a link leads to the same changed run, and what was changed can be taken ba
   const serious = violations.filter(({ impact }) => impact === "serious" || impact === "critical");
   assert.deepEqual(serious, []);
   const branched = await digest(page);
-  // The address holds the changed scenario: whoever gets it sees the same run.
+  // The URL contains the changed scenario, so it reproduces the run.
   await page.waitForFunction(() => location.hash.includes("text="));
   const linked = await open(browser, page.url());
   await linked.page.getByText("What if broker-2 dies instead of broker-1?").waitFor();
   assert.equal(await digest(linked.page), branched);
   await page.getByRole("button", { name: "take it back" }).press("Enter");
   assert.equal(await digest(page), "b30e37a02a3d68e73d11eb694793a607a8");
-  assert.deepEqual([...complaints, ...linked.complaints], []);
+  assert.deepEqual([...problems, ...linked.problems], []);
 });
 
-test("a command is typed as in a lab sheet, and what it prints is there, even if it fails", { skip }, async () => {
-  const { page } = await open(browser, address);
+test("shows the output of a typed command even if it fails", { skip }, async () => {
+  const { page } = await open(browser, url);
   await page.getByRole("button", { name: "a command" }).press("Enter");
   await page.keyboard.type("kafka-topics --bootstrap-server broker-2:9092 --describe --topic nothing");
   await page.keyboard.press("Enter");
@@ -105,22 +108,22 @@ test("a command is typed as in a lab sheet, and what it prints is there, even if
   await printed.getByText("Topic 'nothing' does not exist as expected").first().waitFor();
 });
 
-test("keys that are pressed right after a button arrive in the field that it opened", { skip }, async () => {
-  const { page } = await open(browser, address);
+test("the command field gets focus before the next keystroke", { skip }, async () => {
+  const { page } = await open(browser, url);
   const focused = await page.getByRole("button", { name: "a command" }).evaluate(async (button) => {
     (button as HTMLElement).click();
-    // The page draws in a microtask. No frame comes in between, and no timer.
+    // Rendering happens in a microtask, so wait without allowing a frame or timer.
     for (let turn = 0; turn < 10; turn++) await null;
     return document.activeElement?.getAttribute("name");
   });
   assert.equal(focused, "line");
 });
 
-test("homework is opened with one click, and its digest tells whether it is the same run", { skip }, async () => {
-  const { page } = await open(browser, address);
+test("opening homework reports whether its digest matches", { skip }, async () => {
+  const { page } = await open(browser, url);
   await page.getByText("Change it, and run it again").press("Enter");
   const text = readFileSync("../scenarios/labs/kill-broker-1.json", "utf8");
-  const hand = async (digest: string, verdict: string) => {
+  const openHomework = async (digest: string, verdict: string) => {
     const head = `// highwater run it.json --seed 7\n// digest ${digest}\n// answer: Who leads? broker-3 (it was broker-2)\n`;
     const file = {
       name: "kill-broker-1-homework.json",
@@ -128,10 +131,16 @@ test("homework is opened with one click, and its digest tells whether it is the 
       buffer: Buffer.from(head + text),
     };
     await page.getByLabel(/^Open homework/).setInputFiles(file);
-    const said = page.getByRole("status").filter({ hasText: verdict });
-    await said.waitFor();
-    return said.innerText();
+    const message = page.getByRole("status").filter({ hasText: verdict });
+    await message.waitFor();
+    return message.innerText();
   };
-  assert.match(await hand("b30e37a02a3d68e73d11eb694793a607a8", "the digest is the same"), /Who leads\? broker-3/);
-  assert.match(await hand("b300000000000000000000000000000000", "another run than the one"), /Who leads\? broker-3/);
+  assert.match(
+    await openHomework("b30e37a02a3d68e73d11eb694793a607a8", "the digest is the same"),
+    /Who leads\? broker-3/,
+  );
+  assert.match(
+    await openHomework("b300000000000000000000000000000000", "another run than the one"),
+    /Who leads\? broker-3/,
+  );
 });

@@ -1,36 +1,36 @@
-/** Figures and lists as people write them. */
+/** Formatting of times, numbers and lists. */
 
 import type { Micros } from "./spans.ts";
 
 /** `19.31 s`, the time on the clock of the picture. */
-export function clock(at: Micros): string {
+export function formatClock(at: Micros): string {
   return `${(at / 1e6).toFixed(at < 100e6 ? 2 : 1)} s`;
 }
 
 /** `19.294 s`, for tables. */
-export function exactly(at: Micros): string {
+export function formatTime(at: Micros): string {
   return `${(at / 1e6).toFixed(3)} s`;
 }
 
-/** `9.3 s`, `8 ms` or `0.4 ms`: how long something takes. */
-export function lasting(time: Micros): string {
+/** Formats a duration: `9.3 s`, `8 ms` or `0.4 ms`. */
+export function formatDuration(time: Micros): string {
   if (time >= 99_500) return `${(time / 1e6).toFixed(1)} s`;
   if (time >= 9_950) return `${Math.round(time / 1e3)} ms`;
   return `${Number((time / 1e3).toFixed(1))} ms`;
 }
 
 /** `1,993` */
-export function count(number: number): string {
+export function formatCount(number: number): string {
   return String(number).replace(/\B(?=(\d{3})+$)/g, ",");
 }
 
 /** `1, 2 and 3` */
-export function list(items: readonly (string | number)[]): string {
+export function formatList(items: readonly (string | number)[]): string {
   if (items.length < 2) return items.join("");
   return `${items.slice(0, -1).join(", ")} and ${items[items.length - 1]}`;
 }
 
 /** `1 message`, `2 messages` */
-export function many(number: number, one: string, more = `${one}s`): string {
-  return `${count(number)} ${number === 1 ? one : more}`;
+export function pluralize(number: number, singular: string, plural = `${singular}s`): string {
+  return `${formatCount(number)} ${number === 1 ? singular : plural}`;
 }

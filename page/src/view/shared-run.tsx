@@ -1,9 +1,9 @@
-/** Runs that somebody sent: homework is played again, and its digest tells whether it is the same run. */
+/** Opens homework: reruns its scenario and shows whether the digest matches. */
 
 import { signal } from "@preact/signals";
 import { type Homework, readHomework } from "../lesson/homework.ts";
 import type { Runner } from "../runner/runner.ts";
-import { runSent, sent } from "./again.ts";
+import { runShared, sharedRun } from "./rerun.ts";
 import { run } from "./state.ts";
 
 /** The answers in the file that was opened last, and the digest of the run that they belong to. */
@@ -11,9 +11,9 @@ const opened = signal<{ readonly work: Homework; readonly digest: string } | nul
 
 export function OpenFile({ simulator }: { simulator: Runner }) {
   const open = async (file: File) => {
-    const work = readHomework(file.name, await file.text());
-    await runSent(simulator, { ...work, set: [] }, work.digest);
-    opened.value = { work, digest: run.value?.digest ?? "" };
+    const homework = readHomework(file.name, await file.text());
+    await runShared(simulator, { ...homework, set: [] }, homework.digest);
+    opened.value = { work: homework, digest: run.value?.digest ?? "" };
   };
   return (
     <label class="file">
@@ -31,14 +31,14 @@ export function OpenFile({ simulator }: { simulator: Runner }) {
   );
 }
 
-export function Sent() {
-  const known = sent.value;
-  if (known === null || known.run !== run.value) return null;
+export function SharedRunStatus() {
+  const shared = sharedRun.value;
+  if (shared === null || shared.run !== run.value) return null;
   const answers = opened.value?.digest === run.value?.digest ? (opened.value?.work.answers ?? []) : [];
   return (
     <div class="sent" role="status">
       <p>
-        {known.same ? (
+        {shared.same ? (
           <>✓ This is the run that was handed in: the digest is the same.</>
         ) : (
           <strong class="bad">

@@ -1,41 +1,41 @@
-/** What the lab says about this moment, and "Why?": the chain of causes that led to it. */
+/** Explains the state at the playhead: the lab's note and the chain of causes. */
 
-import { begin, cards } from "../lesson/lesson.tsx";
-import { chainOf, questionOf } from "../run/causes.ts";
-import { journey } from "../run/journey.ts";
+import { cards, startLesson } from "../lesson/lesson.tsx";
+import { causeChain, chainTitle } from "../run/causes.ts";
+import { formatTime } from "../run/format.ts";
 import type { Fact, Run } from "../run/run.ts";
 import type { Micros } from "../run/spans.ts";
 import type { Subject } from "../run/subject.ts";
-import { exactly } from "../run/words.ts";
-import { followed, goTo, message, time } from "./state.ts";
+import { traceMessage } from "../run/trace.ts";
+import { followedMessage, followedName, goTo, time } from "./state.ts";
 
-/** The last note of the lab. It is written when its step ends, and is about what the step saw when it began. */
+/** Returns the lab's latest note. A note is emitted when its step ends, but applies from the step's start. */
 function noteAt(run: Run, at: Micros): Fact | undefined {
   const step = ({ cause }: Fact) => (cause === null ? undefined : run.facts[cause]);
   return run.facts.findLast((fact) => fact.kind === "note" && (step(fact)?.at ?? fact.at) <= at);
 }
 
-export function Because({ run, about }: { run: Run; about: Subject }) {
+export function Explanation({ run, subject }: { run: Run; subject: Subject }) {
   const note = noteAt(run, time.value);
-  const chain = chainOf(run, about, time.value);
+  const chain = causeChain(run, subject, time.value);
   return (
-    <div class="because">
+    <div class="explanation">
       <section aria-label="The lab says">
         <h2>
           The lab says{" "}
           {cards(run).some(({ question }) => question !== null) && (
-            <button type="button" onClick={() => begin(run)}>
+            <button type="button" onClick={() => startLesson(run)}>
               as a lesson
             </button>
           )}
         </h2>
         <p>{note?.text ?? run.lab.about}</p>
       </section>
-      {message.value !== null ? (
-        <Journey run={run} place={message.value} />
+      {followedMessage.value !== null ? (
+        <MessageTrace run={run} index={followedMessage.value} />
       ) : (
         <section aria-label="Why">
-          <h2>{chain.length === 0 ? "Why?" : questionOf(chain[0])}</h2>
+          <h2>{chain.length === 0 ? "Why?" : chainTitle(chain[0])}</h2>
           {chain.length === 0 ? (
             <p class="soft">Nothing has changed yet. Press → to go to the first decisive moment.</p>
           ) : (
@@ -52,17 +52,17 @@ export function Because({ run, about }: { run: Run; about: Subject }) {
           )}
         </section>
       )}
-      <Prompt run={run} />
+      <CommandOutput run={run} />
     </div>
   );
 }
 
-/** What somebody typed on the lab host, and what it printed, until something else happens. */
-function Prompt({ run }: { run: Run }) {
-  const acts = ({ kind, at, told }: Fact) =>
-    kind === "step" && at <= time.value && !["wait", "expect"].includes(told.verb ?? "");
-  const step = run.facts.findLast(acts);
-  if (step === undefined || step.told.verb !== "command") return null;
+/** Shows the latest command on the lab host and its output, until the next action. */
+function CommandOutput({ run }: { run: Run }) {
+  const isAction = ({ kind, at, raw }: Fact) =>
+    kind === "step" && at <= time.value && !["wait", "expect"].includes(raw.verb ?? "");
+  const step = run.facts.findLast(isAction);
+  if (step === undefined || step.raw.verb !== "command") return null;
   const printed = run.facts.filter(
     ({ kind, cause, at }) => kind === "output" && cause === step.index && at <= time.value,
   );
@@ -77,20 +77,21 @@ function Prompt({ run }: { run: Run }) {
   );
 }
 
-function Journey({ run, place }: { run: Run; place: number }) {
+function MessageTrace({ run, index }: { run: Run; index: number }) {
   return (
-    <section aria-label={`The way of ${followed.value}`}>
+    <section aria-label={`The way of ${followedName.value}`}>
       <h2>
-        The way of {followed.value}{" "}
-        <button type="button" onClick={() => (followed.value = "")}>
+        The way of {followedName.value}{" "}
+        <button type="button" onClick={() => (followedName.value = "")}>
           stop following
         </button>
       </h2>
       <ol class="journey">
-        {journey(run, place).map((stop) => (
-          <li key={`${stop.at} ${stop.who} ${stop.text}`} class={stop.at > time.value ? "later" : ""}>
-            <button type="button" onClick={() => goTo(stop.at)}>
-              <span>{exactly(stop.at)}</span> <strong class={stop.bad ? "bad" : ""}>{stop.who}</strong> {stop.text}
+        {traceMessage(run, index).map((event) => (
+          <li key={`${event.at} ${event.who} ${event.text}`} class={event.at > time.value ? "later" : ""}>
+            <button type="button" onClick={() => goTo(event.at)}>
+              <span>{formatTime(event.at)}</span> <strong class={event.bad ? "bad" : ""}>{event.who}</strong>{" "}
+              {event.text}
             </button>
           </li>
         ))}

@@ -1,34 +1,33 @@
-/** Change something and run it again: the new run appears beside the one before. */
+/** Scenario editor. The edited run appears beside the previous one. */
 
 import { signal } from "@preact/signals";
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { Run } from "../run/run.ts";
-import type { BuiltIn, Runner } from "../runner/runner.ts";
-import { branching, runAgain, runner, running, trouble } from "./again.ts";
+import type { BuiltInScenario, Runner } from "../runner/runner.ts";
+import { branching, rerun, runError, runner, running } from "./rerun.ts";
+import { RunError } from "./run-error.tsx";
 import { save } from "./save.ts";
-import { OpenFile } from "./sent.tsx";
+import { OpenFile } from "./shared-run.tsx";
 import { time } from "./state.ts";
-import { withStep } from "./steps.ts";
-import { Trouble } from "./trouble.tsx";
+import { insertStep } from "./steps.ts";
 
-/** Whether the editor is open. */
-export const edits = signal(false);
-const scenarios = signal<readonly BuiltIn[]>([]);
+export const editorOpen = signal(false);
+const scenarios = signal<readonly BuiltInScenario[]>([]);
 
-export function Workshop({ run }: { run: Run }) {
+export function Editor({ run }: { run: Run }) {
   const simulator = runner.value;
   if (simulator === null) return null;
   return (
-    <details class="workshop" open={edits.value} onToggle={(event) => (edits.value = event.currentTarget.open)}>
+    <details class="editor" open={editorOpen.value} onToggle={(event) => (editorOpen.value = event.currentTarget.open)}>
       <summary>Change it, and run it again</summary>
-      {edits.value && <Editor key={run.digest} run={run} simulator={simulator} />}
+      {editorOpen.value && <EditorForm key={run.digest} run={run} simulator={simulator} />}
     </details>
   );
 }
 
 type Field = HTMLInputElement | HTMLTextAreaElement | HTMLSelectElement;
 
-function Editor({ run, simulator }: { run: Run; simulator: Runner }) {
+function EditorForm({ run, simulator }: { run: Run; simulator: Runner }) {
   const form = useRef<HTMLFormElement>(null);
   const field = (name: string) => form.current?.elements.namedItem(name) as Field;
   useEffect(() => {
@@ -40,18 +39,18 @@ function Editor({ run, simulator }: { run: Run; simulator: Runner }) {
       .value.split("\n")
       .map((line) => line.trim());
     const text = field("text").value;
-    await runAgain(simulator, {
+    await rerun(simulator, {
       name: field("lab").value,
       text,
       seed: field("seed").value,
       set: set.filter((line) => line !== ""),
       ...(field("lab").value === run.lab.name && run.lab.variant !== null ? { variant: run.lab.variant } : {}),
     });
-    point(field("text") as HTMLTextAreaElement);
+    moveCursorToError(field("text") as HTMLTextAreaElement);
   };
   return (
     <form ref={form} onSubmit={start}>
-      <Labs run={run} choose={({ text }) => (field("text").value = text)} />
+      <LabSelect run={run} choose={({ text }) => (field("text").value = text)} />
       <label>
         Seed
         <input name="seed" inputMode="numeric" pattern="[0-9]+" required defaultValue={run.lab.seed} />
@@ -66,7 +65,7 @@ function Editor({ run, simulator }: { run: Run; simulator: Runner }) {
         Scenario
         <textarea name="text" rows={16} spellcheck={false} defaultValue={run.lab.text} />
       </label>
-      <Fault run={run} add={(step) => (field("text").value = withStep(field("text").value, stepAt(run), step))} />
+      <FaultForm run={run} add={(step) => (field("text").value = insertStep(field("text").value, stepAt(run), step))} />
       <div class="wide actions">
         <button type="submit" class="main" disabled={running.value}>
           {running.value ? "It runs …" : "Run it"}
@@ -85,13 +84,13 @@ function Editor({ run, simulator }: { run: Run; simulator: Runner }) {
         <OpenFile simulator={simulator} />
       </div>
       <div class="wide" role="alert">
-        {!branching.value && <Trouble />}
+        {!branching.value && <RunError />}
       </div>
     </form>
   );
 }
 
-function Labs({ run, choose }: { run: Run; choose: (scenario: BuiltIn) => void }) {
+function LabSelect({ run, choose }: { run: Run; choose: (scenario: BuiltInScenario) => void }) {
   const all = scenarios.value;
   const folders = [...new Set(all.map(({ folder }) => folder))];
   return (
@@ -122,18 +121,18 @@ function Labs({ run, choose }: { run: Run; choose: (scenario: BuiltIn) => void }
   );
 }
 
-/** What can be done to a node. */
+/** Verbs offered by the fault form. */
 const FAULTS = ["kill", "power_off", "pause", "resume", "stop", "start"];
 
-/** Adds a step to the scenario: what if another broker had died as well? */
-function Fault({ run, add }: { run: Run; add: (step: Record<string, string>) => void }) {
-  const [what, setWhat] = useState(FAULTS[0]);
+/** Form that inserts a fault step into the scenario's text. */
+function FaultForm({ run, add }: { run: Run; add: (step: Record<string, string>) => void }) {
+  const [verb, setVerb] = useState(FAULTS[0]);
   const [node, setNode] = useState(run.nodes[0]?.name ?? "");
   const processes = [...run.nodes, ...run.clients].map(({ name }) => name);
   return (
     <fieldset class="wide">
       <legend>What if …? After step {stepAt(run)}, which runs at the playhead:</legend>
-      <select aria-label="What happens" value={what} onChange={(event) => setWhat(event.currentTarget.value)}>
+      <select aria-label="What happens" value={verb} onChange={(event) => setVerb(event.currentTarget.value)}>
         {FAULTS.map((fault) => (
           <option key={fault}>{fault}</option>
         ))}
@@ -143,30 +142,30 @@ function Fault({ run, add }: { run: Run; add: (step: Record<string, string>) => 
           <option key={name}>{name}</option>
         ))}
       </select>{" "}
-      <button type="button" onClick={() => add({ [what]: node })}>
+      <button type="button" onClick={() => add({ [verb]: node })}>
         Add this step
       </button>
     </fieldset>
   );
 }
 
-/** The place of the step that is played at the playhead. */
+/** Returns the index of the step that is executing at the playhead. */
 function stepAt(run: Run): number {
   const step = run.facts.findLast(({ kind, at, who }) => kind === "step" && at <= time.value && /^step \d+$/.test(who));
   return Number(step?.who.slice(5) ?? 0);
 }
 
-function titleOf({ name, text }: BuiltIn): string {
+function titleOf({ name, text }: BuiltInScenario): string {
   const title = /"title"\s*:\s*("(?:[^"\\]|\\.)*")/.exec(text);
   return title === null ? name : `${name}: ${JSON.parse(title[1])}`;
 }
 
-/** Puts the cursor where a refusal says. */
-function point(text: HTMLTextAreaElement): void {
-  const what = trouble.peek();
-  if (what?.kind !== "refused" || what.refusal.line === undefined) return;
-  const before = text.value.split("\n").slice(0, what.refusal.line - 1);
-  const at = before.reduce((sum, line) => sum + line.length + 1, 0) + (what.refusal.column ?? 1) - 1;
+/** Moves the cursor to the location of a scenario error. */
+function moveCursorToError(text: HTMLTextAreaElement): void {
+  const outcome = runError.peek();
+  if (outcome?.kind !== "refused" || outcome.error.line === undefined) return;
+  const before = text.value.split("\n").slice(0, outcome.error.line - 1);
+  const at = before.reduce((sum, line) => sum + line.length + 1, 0) + (outcome.error.column ?? 1) - 1;
   text.focus();
   text.setSelectionRange(at, at);
 }

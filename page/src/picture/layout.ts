@@ -1,0 +1,57 @@
+/** Dimensions of a picture, all derived from its width and font size. */
+
+import type { Run } from "../run/run.ts";
+import type { Micros } from "../run/spans.ts";
+import type { Axis } from "./axis.ts";
+
+export interface Layout {
+  readonly width: number;
+  /** X coordinates of the start and end of the run. */
+  readonly x0: number;
+  readonly x1: number;
+  /** Base font size in pixels. */
+  readonly em: number;
+  /** True if there is no space for names and states beside the picture. */
+  readonly narrow: boolean;
+  readonly axis: Axis;
+  /** Another run drawn on the same scales. */
+  readonly compared: Run | null;
+  x(at: Micros): number;
+}
+
+export function createLayout(width: number, em: number, axis: Axis, compared: Run | null = null): Layout {
+  const narrow = width < 36 * em;
+  const x0 = narrow ? Math.round(2.3 * em) : Math.round(8 * em);
+  const x1 = narrow ? width - 2 : Math.round(width - 12.6 * em);
+  return { width, x0, x1, em, narrow, axis, compared, x: (at) => Math.round(x0 + axis.position(at) * (x1 - x0)) };
+}
+
+const widthCache = new Map<string, number>();
+let canvas: CanvasRenderingContext2D | null = null;
+
+/** Measures a text in the page's font. */
+export function textWidth(text: string, size: number, bold = false): number {
+  const key = `${bold ? "b" : ""}${Math.round(size * 4)} ${text}`;
+  let width = widthCache.get(key);
+  if (width === undefined) {
+    canvas ??= document.createElement("canvas").getContext("2d");
+    if (canvas === null) return text.length * size * 0.6;
+    canvas.font = `${bold ? 700 : 400} ${size}px ${getComputedStyle(document.body).fontFamily}`;
+    width = canvas.measureText(text).width;
+    widthCache.set(key, width);
+  }
+  return width;
+}
+
+/** Returns the first text that fits the available width, or null. */
+export function firstFitting(texts: readonly string[], space: number, size: number, bold = false): string | null {
+  return texts.find((text) => textWidth(text, size, bold) <= space) ?? null;
+}
+
+/** Shortens a text to fit by dropping its start: names of partitions and members differ at the end. */
+export function ellipsize(text: string, space: number, size: number, bold = false): string {
+  if (textWidth(text, size, bold) <= space) return text;
+  const chars = [...text];
+  while (chars.length > 1 && textWidth(`…${chars.join("")}`, size, bold) > space) chars.shift();
+  return `…${chars.join("")}`;
+}

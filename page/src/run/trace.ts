@@ -1,0 +1,62 @@
+/** Traces one message: sent, appended, replicated, acknowledged, read, truncated or lost. */
+
+import { presenceInLog } from "./logs.ts";
+import { messageName, NEVER } from "./messages.ts";
+import { brokerName, type Run } from "./run.ts";
+import { type Micros, spanAt } from "./spans.ts";
+
+export interface TraceEvent {
+  readonly at: Micros;
+  readonly who: string;
+  readonly text: string;
+  readonly bad: boolean;
+}
+
+/** Returns the leader epoch in which a message was appended. Epoch and offset identify a record in every log. */
+export function epochOf(run: Run, index: number): number | null {
+  const { partition, offset, sent, acked } = run.messages;
+  const until = acked[index] === NEVER ? run.end : acked[index];
+  let found: { at: Micros; epoch: number } | null = null;
+  for (const log of run.logs) {
+    if (log.partition !== partition[index]) continue;
+    for (const change of log.changes) {
+      if (change.at > until) break;
+      const contains = change.first <= offset[index] && offset[index] < change.next;
+      if (contains && change.at >= sent[index] && (found === null || change.at < found.at)) found = change;
+    }
+  }
+  return found?.epoch ?? null;
+}
+
+export function traceMessage(run: Run, index: number): TraceEvent[] {
+  const { sent, acked, lostAt, offset, partition, producer, producers } = run.messages;
+  const who = producers[producer[index]];
+  const events: TraceEvent[] = [
+    { at: sent[index], who, text: `sends ${messageName(run.messages, index)}`, bad: false },
+  ];
+  const epoch = epochOf(run, index);
+  for (const log of run.logs) {
+    if (log.partition !== partition[index] || epoch === null) continue;
+    const name = brokerName(run, log.broker);
+    for (const { from, to } of presenceInLog(log, offset[index], epoch)) {
+      const leads = spanAt(run.partitions[log.partition].history, from).value.leader === log.broker;
+      events.push({
+        at: from,
+        who: name,
+        text: `${leads ? "appends" : "copies"} it at offset ${offset[index]}`,
+        bad: false,
+      });
+      if (to !== null) events.push({ at: to, who: name, text: "cuts it off", bad: true });
+    }
+  }
+  if (acked[index] !== NEVER) events.push({ at: acked[index], who, text: "has the acknowledgement", bad: false });
+  for (const read of run.reads) {
+    if (read.partition !== partition[index] || read.first > offset[index] || offset[index] >= read.next) continue;
+    if (!events.some(({ who, text }) => who === read.client && text === "reads it")) {
+      events.push({ at: read.at, who: read.client, text: "reads it", bad: false });
+    }
+  }
+  if (lostAt[index] !== NEVER)
+    events.push({ at: lostAt[index], who: "the new leader", text: "does not have it: it is lost", bad: true });
+  return events.sort((a, b) => a.at - b.at);
+}
