@@ -4,16 +4,16 @@ branding: { icon: activity, color: blue }
 
 inputs:
   scenario:
-    description: Scenario file, relative to the repository's root. Several are possible, one a line.
+    description: Scenario file, relative to the repository's root. For several, put one on each line.
     required: true
   seeds:
     description: First and last seed
     default: 1..200
   budget:
-    description: Start no run of a scenario after this time (30s, 10m, 2h). The step fails if runs are left.
+    description: Time limit for starting runs of each scenario (30s, 10m, 2h). The step fails if seeds remain.
     default: 5m
   args:
-    description: More options of `highwater sweep`
+    description: Additional options for `highwater sweep`
     default: ""
   wheel:
     description: Path or URL of a wheel of Highwater. Without it, Highwater is built with cargo and cached.
@@ -25,7 +25,7 @@ inputs:
     description: Name of the JUnit file
     default: highwater.xml
   pages:
-    description: Folder for pages that show the first runs that failed in a browser
+    description: Folder for HTML pages of the first failed runs
     default: highwater-pages
   upload:
     description: >-
@@ -35,9 +35,9 @@ inputs:
 
 runs:
   using: composite
-  # Scripts get inputs as environment variables: text from outside never becomes part of a command.
+  # Inputs are passed as environment variables, to prevent script injection.
   steps:
-    - name: Find the binary's place
+    - name: Determine the binary's path
       id: binary
       shell: bash
       run: '"$GITHUB_ACTION_PATH/tools/package/action.sh" prepare'
@@ -56,7 +56,7 @@ runs:
         WHEEL: ${{ inputs.wheel }}
       run: '"$GITHUB_ACTION_PATH/tools/package/action.sh" install'
 
-    # Before the sweep: a sweep that fails does not cost the next one a build.
+    # Save before the sweep, so that a failed sweep does not force a rebuild next time.
     - name: Keep the binary in the cache
       if: inputs.wheel == '' && steps.cache.outputs.cache-hit != 'true'
       uses: actions/cache/save@v5

@@ -16,7 +16,7 @@ test:
 sweep NAME="kill-broker-1" SEEDS="1..1000":
     cargo run --release -- sweep scenarios/labs/{{NAME}}.json --seeds {{SEEDS}}
 
-# Make a new scenario from each seed and run it, for ten minutes
+# Generate and run a scenario from each seed, for ten minutes
 explore SEEDS="1..1000000":
     cargo run --release -- explore --seeds {{SEEDS}} --budget 10m
 
@@ -37,12 +37,12 @@ wire:
 compat:
     cargo test --release --manifest-path tests/wire-compat/Cargo.toml
 
-# Let other people's Kafka clients use a real cluster: ours, or with `--kafka-home DIR` an Apache Kafka
+# Test third-party Kafka clients against Highwater, or against Apache Kafka with `--kafka-home DIR`
 clients *ARGS:
     cargo build
     tests/interop/run {{ARGS}}
 
-# Kill random nodes of a real cluster for ten minutes, while clients work, and check what these saw
+# Kill random nodes of a real cluster under load for ten minutes, and check the clients' history
 crash *ARGS:
     cargo build
     tests/interop/crash {{ARGS}}
@@ -52,12 +52,12 @@ bench-kafka *ARGS:
     cargo build --release
     tests/interop/bench {{ARGS}}
 
-# Type the same commands on an Apache Kafka (`--kafka-home DIR`) and on Highwater, and compare what they print
+# Compare the output of the same commands on Apache Kafka (`--kafka-home DIR`) and on Highwater
 side-by-side *ARGS:
     cargo build
     tests/interop/side-by-side {{ARGS}}
 
-# Let Highwater and the Apache Kafka of `--kafka-home DIR` share disks, brokers and controllers
+# Test mixed clusters and shared log directories with the Apache Kafka in `--kafka-home DIR`
 mixed *ARGS:
     cargo build
     tests/interop/mixed {{ARGS}}
@@ -66,12 +66,12 @@ mixed *ARGS:
 kafka-bugs *ARGS:
     tests/interop/kafka-bugs {{ARGS}}
 
-# Give a target of tests/fuzz/ new inputs for ten minutes, from those in SEEDS on (needs nightly and `cargo install cargo-fuzz`)
+# Fuzz a target of tests/fuzz/ for ten minutes, starting from SEEDS (needs nightly and `cargo install cargo-fuzz`)
 fuzz TARGET *SEEDS:
     mkdir -p tests/fuzz/corpus/{{TARGET}}
     cargo +nightly fuzz run --fuzz-dir tests/fuzz --dev --sanitizer none {{TARGET}} tests/fuzz/corpus/{{TARGET}} {{SEEDS}} -- -max_total_time=600
 
-# Make a wheel, a tarball and a Debian package in target/package, and try each
+# Build and test a wheel, a tarball and a Debian package in target/package
 package:
     tools/package/static --guided
     rm -rf target/package

@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
-"""A Ray cluster on this machine: a head without cores and two workers, one of which is killed in mid-sweep. The digest of
-the sweep is that of a serial one.
+"""Tests ray_sweep.py on a local Ray cluster with a head and two workers.
+
+One worker is killed during the sweep; the digest must still equal that of a serial sweep.
 
     fleet/test_loopback.py [path of highwater] [SCENARIO] [A..B]
 
-Needs Ray (`pip install ray`) in the Python that runs it. Ends within ten minutes, one way or the other.
+Needs Ray (`pip install ray`). Times out after ten minutes.
 """
 
 import functools
@@ -23,9 +24,9 @@ import ray
 
 HERE = pathlib.Path(__file__).resolve().parent
 RAY = str(pathlib.Path(sys.executable).with_name("ray"))
-LIMIT = 600
-# A busy machine of two cores takes a minute to start a node of Ray.
-START = 180
+TIMEOUT_S = 600
+# Starting a Ray node can take a minute on a busy two-core machine.
+START_TIMEOUT_S = 180
 
 
 def port() -> int:
@@ -34,17 +35,17 @@ def port() -> int:
         return int(free.getsockname()[1])
 
 
-def node(place: pathlib.Path, *options: str) -> subprocess.Popen[bytes]:
-    """A process of Ray, leader of a session of its own, so that all of it can be killed at once."""
+def node(workdir: pathlib.Path, *options: str) -> subprocess.Popen[bytes]:
+    """Starts a Ray node in its own session, so that all its processes can be killed together."""
     health = {"RAY_health_check_period_ms": "500", "RAY_health_check_failure_threshold": "3"}
     environment = {**os.environ, **health, "RAY_USAGE_STATS_ENABLED": "0"}
     command = [RAY, "start", *options, "--block", "--disable-usage-stats", "--object-store-memory=80000000"]
-    with open(place / f"node-{time.monotonic_ns()}.log", "wb") as log:
+    with open(workdir / f"node-{time.monotonic_ns()}.log", "wb") as log:
         return subprocess.Popen(command, stdout=log, stderr=log, env=environment, start_new_session=True)
 
 
 def kill(process: subprocess.Popen[bytes]) -> None:
-    """All processes of a node that this script started."""
+    """Kills all processes of a node that this script started."""
     try:
         os.killpg(process.pid, signal.SIGKILL)
     except ProcessLookupError:
@@ -52,11 +53,11 @@ def kill(process: subprocess.Popen[bytes]) -> None:
     process.wait()
 
 
-def wait_for(what: str, holds: Callable[[], bool], limit: float = START) -> None:
+def wait_for(what: str, condition: Callable[[], bool], limit: float = START_TIMEOUT_S) -> None:
     until = time.monotonic() + limit
-    while not holds():
+    while not condition():
         if time.monotonic() > until:
-            raise SystemExit(f"{what}: not within {limit} s")
+            raise SystemExit(f"timed out after {limit} s waiting for {what}")
         time.sleep(0.1)
 
 
@@ -69,7 +70,7 @@ def connected(address: str) -> bool:
 
 
 def alive(count: int) -> bool:
-    """Whether the cluster has so many nodes."""
+    """Returns whether at least `count` nodes are alive."""
     return sum(node["Alive"] for node in ray.nodes()) >= count
 
 
@@ -77,47 +78,47 @@ def main() -> int:
     binary = str(pathlib.Path(sys.argv[1] if len(sys.argv) > 1 else "highwater").resolve())
     scenario = sys.argv[2] if len(sys.argv) > 2 else "stop-broker-1"
     seeds = sys.argv[3] if len(sys.argv) > 3 else "1..2400"
-    # A process that is told to end does not leave the cluster behind.
+    # Exit through an exception, so that the cluster is cleaned up.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
-    began = time.monotonic()
+    start = time.monotonic()
     command = [binary, "sweep", scenario, "--seeds", seeds, "--jobs", "1", "--json"]
-    serial = json.loads(subprocess.run(command, capture_output=True, check=False, timeout=LIMIT).stdout)
+    serial = json.loads(subprocess.run(command, capture_output=True, check=False, timeout=TIMEOUT_S).stdout)
     started = []
     with tempfile.TemporaryDirectory(prefix="fleet-") as folder:
-        place = pathlib.Path(folder)
+        workdir = pathlib.Path(folder)
         try:
-            # Ray takes 127.0.0.1 for this: one address for all of them.
+            # Ray replaces 127.0.0.1 with this address, so use it everywhere.
             host = ray.util.get_node_ip_address()
             address = f"{host}:{port()}"
-            where = [f"--node-ip-address={host}", f"--port={address.split(':')[1]}", f"--temp-dir={place}/ray"]
-            started.append(node(place, "--head", *where, "--num-cpus=0", "--include-dashboard=false"))
+            where = [f"--node-ip-address={host}", f"--port={address.split(':')[1]}", f"--temp-dir={workdir}/ray"]
+            started.append(node(workdir, "--head", *where, "--num-cpus=0", "--include-dashboard=false"))
             wait_for("the head", lambda: connected(address))
-            # Addresses of their own: the sweep's driver belongs to whoever has its address, and must not die with a worker.
-            # One after the other: two that start at once are slower than that.
+            # Give each worker its own address: the driver attaches to the node with its address and must not die with a
+            # worker. Start them one at a time, which is faster than in parallel.
             for n in (2, 3):
-                started.append(node(place, f"--address={address}", f"--node-ip-address=127.0.0.{n}", "--num-cpus=1"))
+                started.append(node(workdir, f"--address={address}", f"--node-ip-address=127.0.0.{n}", "--num-cpus=1"))
                 wait_for(f"worker {n - 1}", functools.partial(alive, n))
             ray.shutdown()
-            out = place / "out"
+            out = workdir / "out"
             options = ["--seeds", seeds, "--shards", "24", "--address", address, "--highwater", binary, "--out", str(out)]
             command = [sys.executable, str(HERE / "ray_sweep.py"), scenario, *options, "--json"]
             fleet = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
             wait_for("the first part", lambda: fleet.poll() is not None or len(list(out.glob("*.jsonl"))) >= 1)
             kill(started[1])
-            told, errors = fleet.communicate(timeout=LIMIT - (time.monotonic() - began))
+            output, errors = fleet.communicate(timeout=TIMEOUT_S - (time.monotonic() - start))
         finally:
             for process in reversed(started):
                 kill(process)
     print(errors, end="")
-    merged = json.loads(told)
-    again = int(errors.split(" of them run again")[0].rsplit(" ", 1)[1])
+    merged = json.loads(output)
+    retried = int(errors.split(" of them run again")[0].rsplit(" ", 1)[1])
     print(f"serial   {serial['digest']}  {serial['done']} runs")
-    print(f"two, one {merged['digest']}  {merged['done']} runs, {again} parts run again")
+    print(f"two, one {merged['digest']}  {merged['done']} runs, {retried} parts run again")
     same = all(serial[key] == merged[key] for key in ("digest", "done", "verdicts", "violations", "coverage"))
-    if not same or again == 0:
+    if not same or retried == 0:
         print("NOT the same" if not same else "no part was lost: the test shows nothing")
         return 1
-    print(f"the same, in {time.monotonic() - began:.0f} s")
+    print(f"the same, in {time.monotonic() - start:.0f} s")
     return 0
 
 

@@ -1,4 +1,4 @@
-"""A cluster of three brokers and a controller on this machine, Highwater's or Apache Kafka's."""
+"""Local clusters of three brokers and a controller, run by Highwater or Apache Kafka."""
 
 import abc
 import argparse
@@ -17,28 +17,28 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Self
 
 BROKERS = 3
-# Groups begin at once, and internal topics are small: a test waits for neither.
+# No initial rebalance delay and small internal topics, to keep tests fast.
 SETTINGS = {
     "group.initial.rebalance.delay.ms": "0",
     "offsets.topic.num.partitions": "5",
     "transaction.state.log.num.partitions": "5",
 }
-# A cluster that takes longer hangs: so long can four Java programs take on a busy machine.
-START = 300
+# Startup timeout in seconds, sized for four JVMs on a busy machine.
+START_TIMEOUT_S = 300
 CLUSTER = "AAAAAAAAAAAAAAAAAAAAAA"
 
 
 class Cluster(abc.ABC):
-    """What all have in common: a name, the addresses of the brokers, and how to wait for them."""
+    """Base class of all clusters: name, broker addresses, and waiting for readiness."""
 
     def __init__(self, highwater: str) -> None:
         self.highwater = highwater
         self.ports: dict[int, int] = {}
-        # How long it took from its start until all brokers served.
+        # Seconds from startup until all brokers were serving.
         self.ready = 0.0
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="clients-"))
-        # Something was found: whoever looks for the reason needs the files.
-        self.suspect = False
+        # Set after a failure, to keep the files for debugging.
+        self.keep_files = False
 
     @property
     @abc.abstractmethod
@@ -47,7 +47,7 @@ class Cluster(abc.ABC):
     @property
     @abc.abstractmethod
     def pids(self) -> list[int]:
-        """Of all nodes."""
+        """Returns the process IDs of all nodes."""
 
     @abc.abstractmethod
     def stop(self) -> None: ...
@@ -59,32 +59,32 @@ class Cluster(abc.ABC):
     def wait(self) -> None:
         """Returns when all brokers are in the cluster's metadata."""
         command = [self.highwater, "kafka-broker-api-versions", "--bootstrap-server", self.bootstrap]
-        end = time.monotonic() + START
+        end = time.monotonic() + START_TIMEOUT_S
         while time.monotonic() < end:
-            answer = subprocess.run(command, capture_output=True, text=True, check=False).stdout
-            if len(re.findall(r"\(id: \d+ rack: .*?\) -> \(", answer)) == BROKERS:
+            output = subprocess.run(command, capture_output=True, text=True, check=False).stdout
+            if len(re.findall(r"\(id: \d+ rack: .*?\) -> \(", output)) == BROKERS:
                 return
             time.sleep(0.02)
-        raise TimeoutError(f"{self.name}: not all brokers serve after {START} s")
+        raise TimeoutError(f"{self.name}: not all brokers serve after {START_TIMEOUT_S} s")
 
     def __enter__(self) -> Self:
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        self.suspect |= kind is not None
+        self.keep_files |= kind is not None
         self.stop()
 
     def clean(self) -> None:
-        """Removes what the nodes wrote, unless somebody needs it."""
-        if self.suspect:
+        """Removes the nodes' files, unless they are needed for debugging."""
+        if self.keep_files:
             print(f"the files and logs of all nodes are in {self.folder}", file=sys.stderr)
         else:
             shutil.rmtree(self.folder)
 
     def command(self, name: str, *words: str) -> str:
-        """What a `kafka-*` command says of the cluster."""
-        whom = [] if "--bootstrap-controller" in words else ["--bootstrap-server", self.bootstrap]
-        done = subprocess.run([self.highwater, name, *whom, *words], capture_output=True, text=True, check=False)
+        """Runs a `kafka-*` command against the cluster and returns its output."""
+        target = [] if "--bootstrap-controller" in words else ["--bootstrap-server", self.bootstrap]
+        done = subprocess.run([self.highwater, name, *target, *words], capture_output=True, text=True, check=False)
         if done.returncode:
             raise RuntimeError(f"{name} {' '.join(words)}: {done.stdout}{done.stderr}")
         return done.stdout
@@ -102,11 +102,11 @@ class Highwater(Cluster):
         words = [word for name, value in chosen for word in ("--set", f"{name}={value}")]
         size = ["--brokers", str(BROKERS), "--controllers", str(controllers)]
         command = [highwater, "up", "--quiet", "--port", "0", "--dir", str(self.folder), *size, *words]
-        begun = time.monotonic()
+        started_at = time.monotonic()
         self.process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
         for line in self.process.stdout or ():
             if line.startswith("ready"):
-                self.ready = time.monotonic() - begun
+                self.ready = time.monotonic() - started_at
                 return
             name, address = line.split()[:2]
             self.nodes.append(name)
@@ -119,20 +119,20 @@ class Highwater(Cluster):
         return [self.process.pid]
 
     def directory(self, node: int) -> pathlib.Path:
-        return self.folder / called(node)
+        return self.folder / node_name(node)
 
     def ctl(self, verb: str, *nodes: str) -> None:
         command = [self.highwater, "ctl", "--port", str(self.ports[1]), verb, *nodes]
         subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
 
     def kill(self, node: int) -> None:
-        self.ctl("kill", called(node))
+        self.ctl("kill", node_name(node))
 
     def shut_down(self, node: int) -> None:
-        self.ctl("stop", called(node))
+        self.ctl("stop", node_name(node))
 
     def launch(self, node: int) -> None:
-        self.ctl("start", called(node))
+        self.ctl("start", node_name(node))
 
     def start(self, broker: int) -> None:
         self.launch(broker)
@@ -146,7 +146,7 @@ class Highwater(Cluster):
 
 @dataclasses.dataclass(frozen=True)
 class Program:
-    """What runs a node: Highwater's program or Apache Kafka's. Both read the same server.properties."""
+    """Command lines of a node implementation, Highwater or Apache Kafka. Both read the same server.properties."""
 
     name: str
     words: tuple[str, ...]
@@ -162,7 +162,7 @@ def java() -> str:
     return str(pathlib.Path(os.environ["JAVA_HOME"], "bin", "java")) if "JAVA_HOME" in os.environ else "java"
 
 
-# Small, and quick to start.
+# JVM options for a small heap and fast startup.
 OPTIONS = ("-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1")
 
 
@@ -172,9 +172,9 @@ def kafka_program(home: pathlib.Path, options: Sequence[str] = OPTIONS) -> Progr
 
 
 class Processes(Cluster):
-    """A process for each node, with a server.properties of its own. `programs` says what runs each node.
+    """One process per node, each with its own server.properties. `programs` selects each node's implementation.
 
-    In a `dynamic` quorum, the first controller begins alone, and the others join it.
+    In a `dynamic` quorum, the first controller starts standalone and the others join it.
     """
 
     def __init__(
@@ -198,13 +198,13 @@ class Processes(Cluster):
                 own = {**self.node_settings(node), **(settings or {})}
                 self.file(node).write_text(properties(node, port, self.voters, own, dynamic))
             self.format(dynamic)
-            begun = time.monotonic()
+            started_at = time.monotonic()
             for node in self.nodes:
                 self.launch(node)
             self.wait()
-            self.ready = time.monotonic() - begun
+            self.ready = time.monotonic() - started_at
         except BaseException:
-            self.suspect = True
+            self.keep_files = True
             self.stop()
             raise
 
@@ -223,9 +223,9 @@ class Processes(Cluster):
     def format(self, dynamic: bool) -> None:
         formats = {}
         for node, program in self.programs.items():
-            begin = "--standalone" if node == min(self.voters) else "--no-initial-controllers"
-            how = [begin] if dynamic and node in self.voters else []
-            formats[node] = self.spawn(node, [*program.format, *how, "--cluster-id", CLUSTER, "--config"])
+            bootstrap_flag = "--standalone" if node == min(self.voters) else "--no-initial-controllers"
+            flags = [bootstrap_flag] if dynamic and node in self.voters else []
+            formats[node] = self.spawn(node, [*program.format, *flags, "--cluster-id", CLUSTER, "--config"])
         for node, process in formats.items():
             if process.wait():
                 raise RuntimeError(f"the disk of node {node} cannot be formatted: {self.log(node).read_text()}")
@@ -237,8 +237,8 @@ class Processes(Cluster):
         return self.folder / f"{node}.log"
 
     def directory(self, node: int) -> pathlib.Path:
-        """Named as `highwater up` names it."""
-        return self.folder / called(node)
+        """Returns a node's log directory, named as in `highwater up`."""
+        return self.folder / node_name(node)
 
     def spawn(self, node: int, words: Sequence[str]) -> subprocess.Popen[bytes]:
         with self.log(node).open("a") as log:
@@ -264,19 +264,19 @@ class Processes(Cluster):
         self.clean()
 
     def close(self) -> None:
-        """Stops all nodes in order: brokers first, then the controllers that they need for it."""
+        """Shuts down all nodes cleanly: brokers first, since they need the controllers for it."""
         for nodes in (self.ports, self.voters):
             for node in nodes:
                 self.processes[node].terminate()
             for node in nodes:
-                self.processes[node].wait(START)
+                self.processes[node].wait(START_TIMEOUT_S)
 
     def crash(self) -> None:
         for node in self.processes:
             self.kill(node)
 
-    def go_on(self, program: Program) -> None:
-        """Starts all nodes on the disks that are there, all run by this program."""
+    def restart_with(self, program: Program) -> None:
+        """Restarts all nodes on their existing files with the given implementation."""
         self.programs = dict.fromkeys(self.nodes, program)
         for node in self.nodes:
             self.launch(node)
@@ -302,23 +302,23 @@ class Apache(Processes):
 
 
 def check(parser: argparse.ArgumentParser, chosen: argparse.Namespace) -> None:
-    """Refuses a program or an Apache Kafka that is not there."""
+    """Exits with a usage error if the binary or the Kafka directory is missing."""
     program = shutil.which(chosen.highwater)
     if program is None:
         parser.error(f"{chosen.highwater} is not a program: build it with `cargo build`, or name it with --highwater")
-    # It is started in other folders, too.
+    # Make the path absolute, because some callers change the working directory.
     chosen.highwater = pathlib.Path(program).resolve()
     check_kafka_home(parser, chosen.kafka_home)
 
 
 def check_kafka_home(parser: argparse.ArgumentParser, home: pathlib.Path | None) -> None:
-    """Refuses a directory without Apache Kafka's jars."""
+    """Exits with a usage error if the directory lacks Apache Kafka's jars."""
     if home and not list(home.glob("libs/kafka_2.13-*.jar")):
         parser.error(f"{home} is not Apache Kafka's directory: it has no libs/kafka_2.13-VERSION.jar")
 
 
-def called(node: int) -> str:
-    """What `highwater up` calls a node."""
+def node_name(node: int) -> str:
+    """Returns a node's name in `highwater up`."""
     return f"{'broker' if node <= BROKERS else 'controller'}-{node}"
 
 
@@ -331,7 +331,7 @@ def free_ports(count: int) -> list[int]:
 
 
 def quorum(node: int, voters: Mapping[int, int], dynamic: bool) -> dict[str, str]:
-    """Where a node finds the controllers."""
+    """Returns the settings with which a node finds the controllers."""
     if not dynamic:
         return {"controller.quorum.voters": ",".join(f"{voter}@localhost:{at}" for voter, at in voters.items())}
     found = {"controller.quorum.bootstrap.servers": ",".join(f"localhost:{at}" for at in voters.values())}

@@ -1,4 +1,4 @@
-"""What clients put into a cluster, and all that they can see of it."""
+"""Fills a cluster with test data, and takes snapshots of everything that clients can observe."""
 
 import pathlib
 import re
@@ -8,7 +8,7 @@ from confluent_kafka import Consumer, KafkaError, Message, Producer, TopicPartit
 from confluent_kafka.admin import AdminClient, NewTopic
 from shop import client, until
 
-# A time of 2023, in ms. Only a topic with `retention.ms` -1 keeps such messages.
+# A timestamp in 2023, in ms. Such messages are only retained with `retention.ms=-1`.
 OLD = 1_700_000_000_000
 TOPICS = {
     "forms": {"retention.ms": "-1"},
@@ -19,9 +19,9 @@ TOPICS = {
     "steady": {"min.insync.replicas": "2"},
 }
 PARTITIONS = 2
-# What the commands say besides the messages, and what of it may change with a start: who leads, who is in sync, and how
-# many records the metadata log has.
-QUESTIONS = {
+# Commands whose output is part of a snapshot, each with a pattern for what a restart may change: leaders, ISRs and the
+# length of the metadata log.
+QUERIES = {
     "kafka-get-offsets --exclude-internal-topics --time earliest": "",
     "kafka-get-offsets --exclude-internal-topics --time latest": "",
     "kafka-topics --describe": r"Leader: \S+|Isr: \S+|Elr: \S*|LastKnownElr: \S*",
@@ -35,11 +35,11 @@ QUESTIONS = {
     "kafka-transactions describe-producers --topic transactions --partition 0": "",
 }
 
-Seen = dict[str, list[str]]
+Snapshot = dict[str, list[str]]
 
 
-class Stock:
-    """A little of everything that a broker stores."""
+class TestData:
+    """Test data of every kind that a broker stores."""
 
     def __init__(self, cluster: clusters.Processes) -> None:
         self.cluster = cluster
@@ -49,7 +49,7 @@ class Stock:
         for created in admin.create_topics(new).values():
             created.result(30)
         self.errors: list[KafkaError] = []
-        # It lives as long as the cluster: brokers must go on to know its sequence numbers.
+        # This producer outlives restarts, to check that brokers keep its sequence numbers.
         self.steady = Producer({**self.common, "enable.idempotence": True})
         self.sent = 0
         self.unfinished: Producer | None = None
@@ -63,21 +63,21 @@ class Stock:
             headers: list[tuple[str, str | bytes | None]] = [("codec", codec.encode()), ("empty", b""), ("null", None)]
             at = OLD + number if topic == "forms" else 0
             key, partition = b"key-%d" % (number % 5), number % PARTITIONS
-            told = self.delivered
-            producer.produce(topic, value.encode(), key, partition, on_delivery=told, timestamp=at, headers=headers)
+            callback = self.delivered
+            producer.produce(topic, value.encode(), key, partition, on_delivery=callback, timestamp=at, headers=headers)
         if producer.flush(60) or self.errors:
             raise RuntimeError(f"messages to {topic} were not acknowledged: {self.errors[:3]}")
 
     def add(self) -> None:
-        """Adds to everything."""
+        """Adds more data of every kind."""
         self.sent += 1
-        era = str(self.sent)
+        round_id = str(self.sent)
         for codec in ("none", "gzip", "snappy", "lz4", "zstd"):
             producer = Producer({**self.common, "compression.type": codec, "linger.ms": 20})
-            self.send(producer, "forms", [f"{era} {codec} {number} " * 20 for number in range(20)], codec)
+            self.send(producer, "forms", [f"{round_id} {codec} {number} " * 20 for number in range(20)], codec)
         for topic in ("latest", "trimmed", "steady"):
-            self.send(self.steady, topic, [f"{era} {number}" for number in range(100)])
-        self.transact(era)
+            self.send(self.steady, topic, [f"{round_id} {number}" for number in range(100)])
+        self.transact(round_id)
         self.trim(50 * self.sent - 10)
         for protocol in ("classic", "consumer"):
             self.commit(protocol)
@@ -90,8 +90,8 @@ class Stock:
         self.cluster.command("kafka-configs", "--alter", *entity, "--add-config", setting)
 
     def trim(self, first: int) -> None:
-        """Deletes the messages before this one. Brokers write a little later where the log begins."""
-        # An older client would still ask the leaders of before.
+        """Deletes the messages before `first`, and waits until the brokers have checkpointed the log start offset."""
+        # Use a new client: an existing one would have stale leaders.
         admin = AdminClient(self.common)
         for deleted in admin.delete_records([TopicPartition("trimmed", each, first) for each in range(PARTITIONS)]).values():
             deleted.result(30)
@@ -101,30 +101,30 @@ class Stock:
         def written(file: pathlib.Path) -> bool:
             return file.exists() and lines <= set(file.read_text().splitlines())
 
-        until(lambda: all(map(written, files)), "a deletion is not written down")
+        until(lambda: all(map(written, files)), "the log start offset was not checkpointed")
 
-    def transact(self, era: str) -> None:
-        """A transaction that is committed, one that is aborted, and one that is left open."""
+    def transact(self, round_id: str) -> None:
+        """Commits one transaction, aborts one, and leaves one open."""
         producer = Producer({**self.common, "transactional.id": "stock"})
         producer.init_transactions(60)
         for end in (producer.commit_transaction, producer.abort_transaction):
             producer.begin_transaction()
-            self.send(producer, "transactions", [f"{era} {end.__name__}"] * 4)
+            self.send(producer, "transactions", [f"{round_id} {end.__name__}"] * 4)
             end(60)
         self.unfinished = Producer({**self.common, "transactional.id": "unfinished", "transaction.timeout.ms": 600_000})
         self.unfinished.init_transactions(60)
         self.unfinished.begin_transaction()
-        self.send(self.unfinished, "unfinished", [f"{era} open"])
+        self.send(self.unfinished, "unfinished", [f"{round_id} open"])
 
-    def settle(self) -> None:
-        """Commits the transaction that was left open, whoever runs the cluster now."""
+    def commit_open_transaction(self) -> None:
+        """Commits the transaction that was left open, possibly under the other implementation."""
         if self.unfinished:
             self.unfinished.commit_transaction(60)
         last = f"{self.sent} open"
         until(lambda: any(last in line for line in self.messages("unfinished", "read_committed")), "a transaction is not seen")
 
     def commit(self, protocol: str) -> None:
-        """A group reads a little further."""
+        """Consumes a few messages in a group and commits the offsets."""
         settings = {"group.id": f"readers-{protocol}", "group.protocol": protocol, "auto.offset.reset": "earliest"}
         member = Consumer({**self.common, **settings, "enable.auto.commit": False})
         member.subscribe(["steady"])
@@ -132,19 +132,19 @@ class Stock:
         member.commit(asynchronous=False)
         member.close()
 
-    def look(self) -> Seen:
-        """All that clients can see and that must not change by itself."""
+    def snapshot(self) -> Snapshot:
+        """Returns all client-visible state that must survive a restart."""
         seen = {}
         for topic in TOPICS:
             for level in ("read_uncommitted", "read_committed"):
                 seen[f"{topic}, {level}"] = self.messages(topic, level)
-        for question, passing in QUESTIONS.items():
-            lines = self.cluster.command(*question.split()).splitlines()
-            seen[question] = sorted(" ".join(re.sub(passing, "", line.rstrip()).split()) for line in lines)
+        for query, volatile in QUERIES.items():
+            lines = self.cluster.command(*query.split()).splitlines()
+            seen[query] = sorted(" ".join(re.sub(volatile, "", line.rstrip()).split()) for line in lines)
         return seen
 
     def messages(self, topic: str, level: str) -> list[str]:
-        """Each message with all that belongs to it."""
+        """Returns one line per message, with its offset, timestamp, key, value and headers."""
         settings = {"group.id": "none", "auto.offset.reset": "earliest", "enable.auto.commit": False}
         reader = Consumer({**self.common, **settings, "isolation.level": level, "enable.partition.eof": True})
         lines = []
@@ -169,8 +169,8 @@ class Stock:
         return sorted(lines)
 
 
-def differences(before: Seen, after: Seen) -> list[str]:
-    """What is there only before, with a `-`, and only after, with a `+`."""
+def differences(before: Snapshot, after: Snapshot) -> list[str]:
+    """Returns the lines that were removed (`-`) or added (`+`)."""
     found = []
     for name, lines in before.items():
         found += [f"{name}: - {line}" for line in lines if line not in after[name]]

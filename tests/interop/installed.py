@@ -1,4 +1,4 @@
-"""What the clients are built from, in pinned versions: everything goes to target/clients."""
+"""Installs pinned versions of the clients into target/clients."""
 
 import os
 import pathlib
@@ -21,7 +21,7 @@ def python() -> None:
 
 
 def with_python() -> None:
-    """Lets this program go on in a Python that has the clients."""
+    """Re-executes the current script in the virtual environment that has the clients."""
     if pathlib.Path(sys.prefix) != BUILT / "venv":
         python()
         os.execv(PYTHON, [str(PYTHON), *sys.argv])

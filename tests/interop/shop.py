@@ -1,4 +1,4 @@
-"""A shop that sends messages while nodes die, a reader, and the history of what both saw."""
+"""A producer and a consumer that run while nodes fail, and record a history for `highwater check`."""
 
 import pathlib
 import subprocess
@@ -19,34 +19,34 @@ from confluent_kafka.admin import AdminClient, NewTopic
 
 TOPIC = "purchases"
 PARTITIONS = 3
-# Messages a second.
+# Messages per second.
 RATE = 200
-# So many seconds are enough for anything.
-ROUND = 120
-# With more requests on their way, librdkafka loses and doubles messages while a partition gets a leader: a batch that was
-# refused counts as sent when the next one is taken, and what has no answer yet is sent again in a new epoch.
+# Timeout for every wait, in seconds.
+TIMEOUT_S = 120
+# With more requests in flight, librdkafka loses and duplicates messages during a leader election: a rejected batch
+# counts as sent once the next one is accepted, and pending batches are resent in a new epoch.
 EXACTLY_ONCE = {"enable.idempotence": True, "max.in.flight.requests.per.connection": 1}
 
 
 def client(bootstrap: str) -> dict[str, str | int | float | bool]:
-    """Settings of a client for which brokers that go away are no news, and which finds them soon when they are back."""
+    """Returns client settings that suppress disconnect logs and reconnect quickly."""
     return {
         "bootstrap.servers": bootstrap,
         "log_level": 2,
         "reconnect.backoff.max.ms": 500,
-        # librdkafka forgets brokers that are down. If the last one that it knows goes down as well, it asks the bootstrap
-        # servers only after this time, which is five minutes if nothing is set.
+        # librdkafka forgets brokers that are down. If its last known broker goes down too, it returns to the bootstrap
+        # servers only after this time (default: five minutes).
         "metadata.recovery.rebootstrap.trigger.ms": 3000,
     }
 
 
 class History:
-    """What the clients asked for and heard, in the format of Jepsen's Kafka checker."""
+    """Client operations and their results, in the format of Jepsen's Kafka checker."""
 
     def __init__(self, path: pathlib.Path) -> None:
         self.file = path.open("w")
         self.lock = threading.Lock()
-        self.begun = time.monotonic_ns()
+        self.started_at = time.monotonic_ns()
         self.index = self.processes = 0
 
     def process(self) -> int:
@@ -56,14 +56,14 @@ class History:
 
     def add(self, process: int, kind: str, operation: str, value: str) -> None:
         with self.lock:
-            at = time.monotonic_ns() - self.begun
+            at = time.monotonic_ns() - self.started_at
             line = f"{{:index {self.index}, :time {at}, :process {process}, :type {kind}, :f {operation}, :value {value}}}\n"
             self.file.write(line)
             self.index += 1
 
 
 class Shop(threading.Thread):
-    """Sends numbered messages. What was acknowledged must never be lost or doubled."""
+    """Sends numbered messages. Acknowledged ones must never be lost or duplicated."""
 
     def __init__(self, bootstrap: str, history: History) -> None:
         super().__init__(daemon=True)
@@ -82,11 +82,11 @@ class Shop(threading.Thread):
             self.sent += 1
             self.producer.poll(1 / RATE)
             time.sleep(1 / RATE)
-        left = self.producer.flush(ROUND)
+        left = self.producer.flush(TIMEOUT_S)
         if left:
-            self.errors.append(f"{left} messages were never answered")
+            self.errors.append(f"{left} messages got no response")
 
-    def wait_for_news(self) -> None:
+    def wait_for_progress(self) -> None:
         """Returns when each partition has acknowledged a message that was sent after this call."""
         after = self.sent
         until(lambda: self.errors or min(self.newest) > after, "nothing was acknowledged")
@@ -99,7 +99,7 @@ class Shop(threading.Thread):
                 self.errors.append(f"message {number}: {error}")
                 self.history.add(process, ":info", ":send", f"[[:send {partition} {number}]]")
                 return
-            # A broker that had the message already does not always know where.
+            # The response to a duplicate does not always include the offset.
             offset = "nil" if message.offset() is None else message.offset()
             self.history.add(process, ":ok", ":send", f"[[:send {partition} [{offset} {number}]]]")
             self.acknowledged += 1
@@ -121,7 +121,7 @@ class Reader:
         history.add(self.process, ":ok", ":assign", keys)
 
     def poll(self) -> int:
-        """Returns how many messages came."""
+        """Polls once and returns the number of messages received."""
         self.history.add(self.process, ":invoke", ":poll", "[[:poll]]")
         found: dict[int, list[str]] = {}
         for message in self.consumer.consume(500, timeout=0.5):
@@ -132,28 +132,28 @@ class Reader:
         self.history.add(self.process, ":ok", ":poll", f"[[:poll {{{parts}}}]]")
         return sum(map(len, found.values()))
 
-    def ends(self) -> bool:
-        """Whether it has read everything there is."""
+    def at_end(self) -> bool:
+        """Returns whether the consumer has reached the end of every partition."""
         positions = self.consumer.position([TopicPartition(TOPIC, partition) for partition in range(PARTITIONS)])
         try:
             return all(at.offset == self.consumer.get_watermark_offsets(at, timeout=30)[1] for at in positions)
         except KafkaException:
-            # It has asked a broker that led before.
+            # The request went to a former leader.
             return False
 
 
 def until(condition: Callable[[], object], what: str) -> None:
-    end = time.monotonic() + ROUND
+    end = time.monotonic() + TIMEOUT_S
     while not condition():
         if time.monotonic() > end:
-            raise TimeoutError(f"{what} for {ROUND} s")
+            raise TimeoutError(f"{what} for {TIMEOUT_S} s")
         time.sleep(0.01)
 
 
-def trade(cluster: clusters.Cluster, path: pathlib.Path, disturb: Callable[[Shop], None]) -> bool:
-    """Lets a shop send and a reader read while the cluster is disturbed. Returns whether nothing went wrong.
+def run_workload(cluster: clusters.Cluster, path: pathlib.Path, disturb: Callable[[Shop], None]) -> bool:
+    """Produces and consumes while `disturb` injects faults. Returns whether all checks passed.
 
-    `path` gets the history of both, which `highwater check` judges.
+    The history is written to `path` and verified with `highwater check`.
     """
     topic = NewTopic(TOPIC, PARTITIONS, clusters.BROKERS, config={"min.insync.replicas": "2"})
     admin = AdminClient(client(cluster.bootstrap))
@@ -168,11 +168,11 @@ def trade(cluster: clusters.Cluster, path: pathlib.Path, disturb: Callable[[Shop
     shop.join()
     reading.join()
     last = Reader(cluster.bootstrap, history)
-    until(lambda: not last.poll() and last.ends(), "the reader of everything was not done")
+    until(lambda: not last.poll() and last.at_end(), "the final read did not finish")
     last.poll()
     history.file.close()
     print(f"{shop.acknowledged} of {shop.sent} messages acknowledged", flush=True)
     print("\n".join(shop.errors[:10]))
     checked = subprocess.run([cluster.highwater, "check", path], check=False)
-    cluster.suspect = bool(shop.errors or checked.returncode)
-    return not cluster.suspect
+    cluster.keep_files = bool(shop.errors or checked.returncode)
+    return not cluster.keep_files

@@ -1,4 +1,4 @@
-"""What tools print, without what is another in each run, and which differences are known."""
+"""Normalizes tool output that varies between runs, and matches known differences."""
 
 import dataclasses
 import difflib
@@ -10,103 +10,103 @@ from collections.abc import Callable, Iterable, Iterator
 Edit = str | Callable[[re.Match[str]], str]
 
 
-def as_wide(text: str) -> Edit:
-    """Something else in the same width: columns stay where they were."""
+def same_width(text: str) -> Edit:
+    """Returns a replacement of the same width as the match, to preserve columns."""
     return lambda match: text.ljust(len(match[0]), "*")[: len(match[0])]
 
 
-def in_order(match: re.Match[str]) -> str:
-    """Sorts what comes in the order of a hash: lines, each with the indented ones that follow it."""
+def sort_entries(match: re.Match[str]) -> str:
+    """Sorts entries that are printed in hash order. An entry is a line and its indented continuation lines."""
     return "".join(sorted(re.split(r"(?m)^(?![\t)])", match[0])))
 
 
-def drawn(match: re.Match[str]) -> str:
-    """Brokers that were drawn: how many, and not which."""
+def mask_brokers(match: re.Match[str]) -> str:
+    """Masks randomly chosen broker IDs, keeping their number."""
     return re.sub(r"(?<=[\[,])\d+(?=[],])", "N", match[0])
 
 
-def in_braces(match: re.Match[str]) -> str:
-    """The same for a list of objects in a line."""
+def sort_objects(match: re.Match[str]) -> str:
+    """Sorts a list of objects on one line."""
     return ", ".join(sorted(re.findall(r"\{.*?\}", match[0])))
 
 
-# What changes from run to run, each with the reason.
+# Patterns for output that varies between runs, and their replacements.
 VARYING: list[tuple[str, Edit]] = [
-    # Java names the methods that an exception went through. Highwater has none.
+    # Java stack traces, which Highwater does not print.
     (r"(?m)^\t+(at |\.\.\. \d+ (more|common)).*\n", ""),
-    # When a line was logged.
+    # Log timestamps.
     (r"(?m)^\[\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3}\]", "[time]"),
     # Milliseconds since 1970.
-    (r"\b1\d{12}\b", as_wide("time")),
+    (r"\b1\d{12}\b", same_width("time")),
     # The ids of members, and of the console consumer's own group.
-    (r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", as_wide("uuid")),
+    (r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", same_width("uuid")),
     (r"console-consumer-\d+", "console-consumer-N"),
     # Kafka's own form of ids: topics, directories, clusters, members.
-    (r"(?<![\w/+-])(?!(([A-Z][a-z]{2,})+|[a-z-]+)(?![\w-]))[\w-]{22}(?![\w/+=-])", as_wide("id")),
-    # Several controllers elect one of them, sometimes at the second try.
+    (r"(?<![\w/+-])(?!(([A-Z][a-z]{2,})+|[a-z-]+)(?![\w-]))[\w-]{22}(?![\w/+=-])", same_width("id")),
+    # The winner and epoch of an election among several controllers.
     (r"(?m)^(Leader(Id|Epoch): +)\d+(?=\n(.*\n)*CurrentVoters: .*\}, \{)", r"\1N"),
     (r"(?m)^10\d(?= +\t.*\t(Follower *\t$|Leader *\t\n.*\tFollower))", "N  "),
-    (r"(?m)(^.*\tFollower *\t\n)+", in_order),
+    (r"(?m)(^.*\tFollower *\t\n)+", sort_entries),
     # Controllers listen at free ports.
     (r"(?<=CONTROLLER://localhost:)\d+|(?<=101@localhost:)\d+", "N"),
-    # The log of the quorum grows all the time.
+    # The metadata log grows continuously.
     (r"\bEpoch: \d+", "Epoch: N"),
     (r"(?m)^((HighWatermark|MaxFollowerLag(TimeMs)?): +)\d+", r"\1N"),
-    # Observers of the quorum come in the order of a hash of their ids, and brokers in one of their ports.
-    (r"(?m)(^\d+ +\t.*\tObserver *\t\n)+", in_order),
-    (r"(?m)(^localhost:\d+ \(id: \d+ .*\n(\t.*\n)+\)\n)+", in_order),
-    (r"(?<=CurrentObservers:       \[).*(?=])", in_braces),
-    # The first broker of a proposal is drawn.
-    (r"(?<=Proposed partition reassignment configuration\n).*", drawn),
-    # How often a client asked until a topic was there.
+    # Observers are listed in hash order of their IDs, brokers in hash order of their ports.
+    (r"(?m)(^\d+ +\t.*\tObserver *\t\n)+", sort_entries),
+    (r"(?m)(^localhost:\d+ \(id: \d+ .*\n(\t.*\n)+\)\n)+", sort_entries),
+    (r"(?<=CurrentObservers:       \[).*(?=])", sort_objects),
+    # The first broker of a proposed assignment is random.
+    (r"(?<=Proposed partition reassignment configuration\n).*", mask_brokers),
+    # The number of metadata retries until a topic exists.
     (r"(?m)^(.* reported a recoverable issue with correlation id )\d+( .*\n)(\1\d+\2)*", r"\1N\2"),
     (r"(?<=Got error produce response with correlation id )\d+", "N"),
-    # A client asks any broker.
+    # A client may connect to any broker.
     (r"(?<= due to node )\d+(?= being disconnected)", "N"),
-    # A producer draws the partition of a message without a key.
+    # A producer picks a random partition for a message without a key.
     (r"(?<= on topic-partition )([\w.-]+)-\d+", r"\1-N"),
-    # How fast it was.
+    # Throughput figures.
     (r", \d+\.\d+ records/sec .*", ", …"),
-    # The checksum of a batch with its time.
+    # A batch's checksum covers its timestamps.
     (r"(?<= crc: )\d+", "N"),
-    # A batch is larger if there was more time between its messages.
+    # A batch's size depends on its timestamp deltas.
     (r"(?m)^(baseOffset: .* count: (?!1 ).* size: )\d+", r"\1N"),
 ]
-# The same for columns of tables.
+# Table columns that vary between runs.
 COLUMNS = {
     "LogEndOffset",  # of the quorum's log, which grows all the time
     "Lag",
-    "ProducerId",  # brokers take ids in blocks, whoever asks first
+    "ProducerId",  # brokers get blocks of IDs in the order of their requests
     "TransactionDurationMs",
 }
 
 
-def plain(text: str, real: Iterable[tuple[str, str]]) -> str:
-    """A text as it is in each run. `real` has what the cluster's places are called, and what sessions call them."""
+def normalize(text: str, real: Iterable[tuple[str, str]]) -> str:
+    """Normalizes output. `real` pairs the cluster's ports and paths with their names in sessions."""
     for there, here in real:
         text = re.sub(rf"{re.escape(there)}\b", here, text)
-    for pattern, instead in VARYING:
-        text = re.sub(pattern, instead, text)
+    for pattern, replacement in VARYING:
+        text = re.sub(pattern, replacement, text)
     return "".join(without_columns(text.splitlines(keepends=True)))
 
 
 def without_columns(lines: Iterable[str]) -> Iterator[str]:
-    """Lines, with the cells below the heads in COLUMNS left out."""
-    heads: list[str] = []
+    """Masks the cells of the columns in COLUMNS."""
+    headings: list[str] = []
     for line in lines:
         cells = line.split("\t")
         if COLUMNS & {cell.strip() for cell in cells}:
-            heads = [cell.strip() for cell in cells]
-        elif len(cells) == len(heads):
-            line = "\t".join("N" if head in COLUMNS else cell for head, cell in zip(heads, cells))
+            headings = [cell.strip() for cell in cells]
+        elif len(cells) == len(headings):
+            line = "\t".join("N" if heading in COLUMNS else cell for heading, cell in zip(headings, cells))
         else:
-            heads = []
+            headings = []
         yield line
 
 
 @dataclasses.dataclass
 class Change:
-    """Lines of Apache Kafka's answer that are others here."""
+    """A block of lines that differs between Apache Kafka's output and Highwater's."""
 
     theirs: list[str]
     ours: list[str]
@@ -116,7 +116,7 @@ class Change:
 
 
 def changes(theirs: str, ours: str) -> Iterator[Change]:
-    """Where two answers differ."""
+    """Yields the differences between two outputs."""
     old, new = theirs.splitlines(), ours.splitlines()
     for kind, a, b, c, d in difflib.SequenceMatcher(None, old, new, autojunk=False).get_opcodes():
         if kind != "equal":
@@ -124,23 +124,27 @@ def changes(theirs: str, ours: str) -> Iterator[Change]:
 
 
 @dataclasses.dataclass
-class Known:
-    """A difference that is meant to be, or is known to be missing."""
+class KnownDifference:
+    """An intended difference, or a known gap."""
 
-    place: str
+    location: str
     reason: list[str] = dataclasses.field(default_factory=list)
     command: str = "*"
     change: Change = dataclasses.field(default_factory=lambda: Change([], []))
     seen: bool = False
 
     def covers(self, command: str, change: Change) -> bool:
-        here = fits([self.command], [command]) and fits(self.change.theirs, change.theirs) and fits(self.change.ours, change.ours)
+        here = (
+            matches([self.command], [command])
+            and matches(self.change.theirs, change.theirs)
+            and matches(self.change.ours, change.ours)
+        )
         self.seen |= here
         return here
 
 
-def fits(patterns: list[str], lines: list[str]) -> bool:
-    """Whether each line is as its pattern says, in which `*` is any text."""
+def matches(patterns: list[str], lines: list[str]) -> bool:
+    """Returns whether each line matches its pattern, in which `*` matches any text."""
     return len(patterns) == len(lines) and all(compiled(p).fullmatch(line) for p, line in zip(patterns, lines))
 
 
@@ -149,16 +153,16 @@ def compiled(pattern: str) -> re.Pattern[str]:
     return re.compile(".*".join(map(re.escape, pattern.split("*"))))
 
 
-def known(path: pathlib.Path) -> list[Known]:
+def known(path: pathlib.Path) -> list[KnownDifference]:
     """Reads a file of differences: blocks with a reason (`#`), a command (`$`), and the lines (`-` and `+`)."""
-    blocks: list[Known] = []
+    blocks: list[KnownDifference] = []
     fresh = True
     for number, line in enumerate(path.read_text().splitlines(), 1):
         if not line:
             fresh = True
             continue
         if fresh:
-            blocks.append(Known(f"{path.name}:{number}"))
+            blocks.append(KnownDifference(f"{path.name}:{number}"))
             fresh = False
         mark, text = line[0], line[2:]
         if mark == "$":

@@ -1,10 +1,10 @@
-"""Whose command-line tools work with a cluster: Kafka's own, in Java, or Highwater's."""
+"""Command lines for Kafka's Java tools and for Highwater's equivalents."""
 
 import os
 import pathlib
 import subprocess
 
-# What bin/kafka-TOOL.sh starts.
+# The main class behind each bin/kafka-TOOL.sh.
 CLASSES = {
     "kafka-broker-api-versions": "org.apache.kafka.tools.BrokerApiVersionsCommand",
     "kafka-cluster": "org.apache.kafka.tools.ClusterTool",
@@ -36,7 +36,7 @@ LOGGING = """Configuration:
 """
 
 
-class Java:
+class KafkaTools:
     """Kafka's tools, from the directory of an Apache Kafka."""
 
     name = "Kafka's tools"
@@ -49,7 +49,7 @@ class Java:
         self.rest = [f"-Dlog4j2.configurationFile={logging}", "-cp", f"{home}/libs/*"]
 
     def keep_classes(self, bootstrap: str) -> None:
-        """Java starts in half the time if it has read its classes before."""
+        """Creates a class data sharing archive, which halves the JVM's startup time."""
         words = [CLASSES["kafka-consumer-groups"], "--bootstrap-server", bootstrap, "--list"]
         command = [*self.start, f"-XX:ArchiveClassesAtExit={self.classes}", *self.rest, *words]
         subprocess.run(command, capture_output=True, check=True)
@@ -58,7 +58,7 @@ class Java:
         return [*self.start, f"-XX:SharedArchiveFile={self.classes}", *self.rest, CLASSES[words[0]], *words[1:]]
 
 
-class Ours:
+class HighwaterTools:
     """`highwater kafka-*`."""
 
     name = "Highwater's tools"

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# What action.yml runs. It works without GitHub too: the inputs are environment variables.
+# Implements the steps of action.yml. Inputs are environment variables, so it also works outside GitHub.
 #
-#   tools/package/action.sh prepare    print where the binary goes, and a name for it in a cache
-#   tools/package/action.sh install    put it there: from WHEEL, or built from this checkout
+#   tools/package/action.sh prepare    print the binary's path and its cache key
+#   tools/package/action.sh install    install the binary from WHEEL, or build it from this checkout
 #   tools/package/action.sh sweep      run each SCENARIO; the exit code is that of the first failure
 set -euo pipefail
 here=$(cd "$(dirname "$0")/../.." && pwd)
@@ -14,12 +14,12 @@ fail() {
   exit 2
 }
 
-# Hands a value to later steps.
+# Sets a step output.
 output() { echo "$1=$2" >>"${GITHUB_OUTPUT:-/dev/stdout}"; }
 
 prepare() {
   local sources libc
-  rm -f "$program" # Of an earlier step, which may have had another wheel.
+  rm -f "$program" # An earlier step may have installed another wheel.
   sources=$(cd "$here" && find . -type d \( -name 'target*' -o -name .git \) -prune -o -type f -print0 |
     LC_ALL=C sort -z | xargs -0 sha256sum | sha256sum | cut -c 1-16)
   # A binary that was built with a newer libc may not start with an older one.
@@ -35,7 +35,7 @@ install() {
       fail "the wheel cannot be installed"
   elif ! "$program" --version 2>/dev/null; then
     command -v cargo >/dev/null || fail "cargo is missing: install Rust in an earlier step, or give a wheel"
-    # Begun here, cargo does not look at the toolchain and the settings of the repository that is tested.
+    # Run from here, so that cargo ignores the toolchain and configuration of the repository under test.
     (cd "$here" && env -u RUSTFLAGS cargo install --locked --force --path highwater --root "$folder") ||
       fail "Highwater cannot be built"
   fi
@@ -44,7 +44,7 @@ install() {
 
 sweep() {
   local words scenario code=0 this count=0 reports pages names="/" args=() scenarios=()
-  # Splits at blanks and knows quotation marks, but runs nothing.
+  # Split at whitespace, honouring quotes, without evaluating anything.
   words=$(xargs -rn 1 printf '%s\n' <<<"${ARGS:-}") || fail "a quotation mark in args is not closed"
   [ -z "$words" ] || mapfile -t args <<<"$words"
   # shellcheck disable=SC2153 # SCENARIO is an input.
@@ -58,14 +58,14 @@ sweep() {
     count=$((count + 1))
     echo "== $scenario"
     this=0
-    # Scenarios of different folders may have one name, and so would their pages.
+    # Keep the pages of equally named scenarios from different folders apart.
     # shellcheck disable=SC2153 # PAGES is an input.
     pages=$PAGES
     [[ "$names" != *"/$(basename "$scenario")/"* ]] || pages=$PAGES/$count
     names+="$(basename "$scenario")/"
     "$program" sweep --seeds "$SEEDS" --budget "$BUDGET" --github --sarif "$reports/$count.sarif" \
       --junit "$reports/$count.xml" --html "$pages" "${args[@]}" -- "$scenario" || this=$?
-    # A sweep that ended early (7) is the weakest of failures.
+    # Any other failure takes precedence over an incomplete sweep (7).
     if [ "$code" = 0 ] || { [ "$code" = 7 ] && [ "$this" != 0 ]; }; then code=$this; fi
     [ "$this" != 130 ] || break
   done
@@ -74,13 +74,13 @@ sweep() {
   collect sarif "$SARIF" "$reports"/*.sarif
   collect junit "$JUNIT" "$reports"/*.xml
   rm -rf "$reports"
-  # Where nothing failed, there are none.
+  # Pages are only written for failures.
   find "$PAGES" -type d -empty -delete 2>/dev/null || true
   [ ! -d "$PAGES" ] || output pages "$PAGES"
   return "$code"
 }
 
-# Puts one file where the user wants it. A scenario that is not valid has none.
+# Copies or merges reports into the requested file. An invalid scenario may have no report.
 collect() {
   local kind=$1 into=$2
   shift 2

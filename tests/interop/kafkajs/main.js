@@ -1,4 +1,4 @@
-// KafkaJS.
+// Interoperability tests with KafkaJS.
 
 import assert from 'node:assert/strict'
 import { createInterface } from 'node:readline'
@@ -14,20 +14,20 @@ CompressionCodecs[CompressionTypes.Snappy] = SnappyCodec
 const retry = { retries: 30, initialRetryTime: 100, maxRetryTime: 1000 }
 const kafka = new Kafka({ brokers: process.argv[2].split(','), retry, logLevel: logLevel.WARN })
 const admin = kafka.admin()
-const answers = createInterface({ input: process.stdin })[Symbol.asyncIterator]()
-// A time of 2023, in ms. Only a topic with `retention.ms` -1 keeps such messages.
+const replies = createInterface({ input: process.stdin })[Symbol.asyncIterator]()
+// A timestamp in 2023, in ms. Such messages are only retained with `retention.ms=-1`.
 const OLD = 1_700_000_000_000
 
-/** Asks whoever started this program to kill or start a broker, and waits until that is done. */
-async function ask(verb, broker) {
+/** Asks the parent process to kill or start a broker, and waits for confirmation. */
+async function controlBroker(verb, broker) {
   console.log(`! ${verb} ${broker}`)
-  assert.equal((await answers.next()).value, 'done')
+  assert.equal((await replies.next()).value, 'done')
 }
 
 async function until(condition) {
   const end = Date.now() + 30_000
   while (!(await condition())) {
-    assert(Date.now() < end, 'still not so after 30 s')
+    assert(Date.now() < end, 'condition not met after 30 s')
     await sleep(10)
   }
 }
@@ -48,7 +48,7 @@ async function send(topic, values, { acks = -1, compression, ...settings } = {})
   await producer.disconnect()
 }
 
-/** A member of a group, and what it reads. */
+/** Starts a group member that collects the messages it reads. */
 async function join(topic, group, settings = {}) {
   const consumer = kafka.consumer({ groupId: `kafkajs-${group}`, heartbeatInterval: 500, ...settings })
   const member = { consumer, messages: [], partitions: 0 }
@@ -93,17 +93,17 @@ const tests = {
       headers: { codec: headers.codec.toString(), empty: headers.empty.toString() },
       timestamp,
     }))
-    // Nobody waits for messages with acks=0, so later ones may overtake them.
+    // Messages with acks=0 are not awaited, so later ones may overtake them.
     found.sort((a, b) => a.timestamp - b.timestamp)
     assert.deepEqual(found, sent)
   },
 
-  async 'too large a message is refused'() {
+  async 'an oversized message is rejected'() {
     const topic = await create('small', 1, { 'max.message.bytes': '1000' })
     await assert.rejects(send(topic, ['x'.repeat(2000)]), { type: 'MESSAGE_TOO_LARGE' })
   },
 
-  async 'a group shares partitions and goes on from its commit'() {
+  async 'a group shares partitions and resumes from its commit'() {
     const topic = await create('group', 4)
     const first = await join(topic, 'group')
     await until(() => first.partitions === 4)
@@ -120,7 +120,7 @@ const tests = {
     assert.deepEqual(values(await read(topic, 'group', 1)), ['later'])
   },
 
-  async 'a transaction is seen whole or not at all'() {
+  async 'transactions are atomic'() {
     const [source, target] = [await create('source'), await create('target')]
     await send(source, ['1', '2', '3'])
     const consumerGroupId = 'kafkajs-transactions'
@@ -132,7 +132,7 @@ const tests = {
       await transaction.send({ topic: target, messages: [{ value }] })
       await transaction.sendOffsets({ consumerGroupId, topics })
       await transaction[end]()
-      // The coordinator answers before the offsets are there.
+      // The coordinator responds before the offsets become visible.
       await until(async () => {
         const [committed] = await admin.fetchOffsets({ groupId: consumerGroupId, topics: [source] })
         return committed.partitions[0].offset === offset
@@ -140,8 +140,8 @@ const tests = {
     }
     await producer.disconnect()
     assert.deepEqual(values(await read(target, 'committed', 1)), ['committed'])
-    const careless = await read(target, 'uncommitted', 2, { readUncommitted: true })
-    assert.deepEqual(values(careless), ['aborted', 'committed'])
+    const uncommitted = await read(target, 'uncommitted', 2, { readUncommitted: true })
+    assert.deepEqual(values(uncommitted), ['aborted', 'committed'])
   },
 
   async 'topics are created, described, changed and deleted'() {
@@ -151,8 +151,8 @@ const tests = {
     await assert.rejects(wrong, ({ errors }) => errors[0].type === 'INVALID_CONFIG')
     const resource = { type: ConfigResourceTypes.TOPIC, name: topic }
     const retention = async () => {
-      const asked = { ...resource, configNames: ['retention.ms'] }
-      const { resources } = await admin.describeConfigs({ resources: [asked], includeSynonyms: false })
+      const request = { ...resource, configNames: ['retention.ms'] }
+      const { resources } = await admin.describeConfigs({ resources: [request], includeSynonyms: false })
       return resources[0].configEntries[0].configValue
     }
     assert.equal(await retention(), '1234567')
@@ -188,7 +188,7 @@ const tests = {
     assert(!(await exists()))
   },
 
-  async 'nothing acknowledged is lost or doubled when the leader is killed'() {
+  async 'nothing acknowledged is lost or duplicated when the leader is killed'() {
     const topic = await create('killed', 1, { 'min.insync.replicas': '2' })
     const { leader } = (await admin.fetchTopicMetadata({ topics: [topic] })).topics[0].partitions[0]
     const producer = kafka.producer({ idempotent: true, maxInFlightRequests: 1 })
@@ -197,23 +197,23 @@ const tests = {
     for (let number = 0; number < 200; number++) {
       const messages = Array.from({ length: 10 }, (_, at) => ({ value: `${number} ${at}` }))
       const acknowledged = producer.send({ topic, messages })
-      if (number === 100) await ask('kill', leader)
+      if (number === 100) await controlBroker('kill', leader)
       await acknowledged
       sent.push(...messages.map((message) => message.value))
     }
     await producer.disconnect()
     assert.deepEqual(values(await read(topic, 'killed', sent.length)), sent)
-    await ask('start', leader)
+    await controlBroker('start', leader)
   },
 }
 
 await admin.connect()
 let failed = false
 for (const [name, test] of Object.entries(tests)) {
-  const begun = Date.now()
+  const start = Date.now()
   try {
     await test()
-    console.log(`ok ${name} (${((Date.now() - begun) / 1000).toFixed(1)} s)`)
+    console.log(`ok ${name} (${((Date.now() - start) / 1000).toFixed(1)} s)`)
   } catch (error) {
     failed = true
     console.error(error)

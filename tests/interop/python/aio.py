@@ -1,4 +1,4 @@
-"""aiokafka."""
+"""Interoperability tests with aiokafka."""
 
 import asyncio
 import contextlib
@@ -8,13 +8,13 @@ from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, ConsumerRecord, TopicPa
 from aiokafka.admin import AIOKafkaAdminClient, NewPartitions, NewTopic, RecordsToDelete
 from aiokafka.admin.config_resource import ConfigResource, ConfigResourceType
 from aiokafka.errors import for_code
-from suite import BOOTSTRAP, OLD, ask, equal, main, refused, test
+from suite import BOOTSTRAP, OLD_TIMESTAMP, control_broker, equal, expect_error, main, test
 
 COMMON = {"bootstrap_servers": BOOTSTRAP}
 
 
-def awaited(function: Callable[[], Coroutine[None, None, None]]) -> Callable[[], None]:
-    """A test that awaits."""
+def async_test(function: Callable[[], Coroutine[None, None, None]]) -> Callable[[], None]:
+    """Registers an async test."""
 
     def run() -> None:
         asyncio.run(asyncio.wait_for(function(), 90))
@@ -23,15 +23,15 @@ def awaited(function: Callable[[], Coroutine[None, None, None]]) -> Callable[[],
     return test(run)
 
 
-async def refused_later(error: str, action: Awaitable[object]) -> None:
-    """As `refused`, for what is awaited."""
+async def expect_error_async(error: str, action: Awaitable[object]) -> None:
+    """Async version of `expect_error`."""
     failure = (await asyncio.gather(action, return_exceptions=True))[0]
 
     def fail() -> None:
         if isinstance(failure, Exception):
             raise failure
 
-    refused(error, fail)
+    expect_error(error, fail)
 
 
 @contextlib.asynccontextmanager
@@ -53,8 +53,8 @@ async def create(name: str, partitions: int = 1, **config: str) -> str:
     name = f"aiokafka-{name}"
     config = {key.replace("_", "."): value for key, value in config.items()}
     async with administrator() as admin:
-        answer = await admin.create_topics([NewTopic(name, partitions, 3, topic_configs=config)])
-        if code := answer.topic_errors[0][1]:
+        response = await admin.create_topics([NewTopic(name, partitions, 3, topic_configs=config)])
+        if code := response.topic_errors[0][1]:
             raise for_code(code)
     return name
 
@@ -73,7 +73,7 @@ async def read(member: AIOKafkaConsumer, count: int) -> list[ConsumerRecord]:
     return [await member.getone() for _ in range(count)]
 
 
-@awaited
+@async_test
 async def messages_arrive_with_each_acks_and_compression() -> None:
     topic = await create("forms", retention_ms="-1")
     sent: list[object] = []
@@ -83,23 +83,23 @@ async def messages_arrive_with_each_acks_and_compression() -> None:
                 for number in range(20):
                     key, value = b"key-%d" % number, f"{acks} {codec} {number} ".encode() * 20
                     headers = [("codec", str(codec).encode()), ("empty", b"")]
-                    at = OLD + len(sent)
+                    at = OLD_TIMESTAMP + len(sent)
                     await producer.send(topic, value, key, headers=headers, timestamp_ms=at)
                     sent.append((key, value, headers, at))
     async with consumer(topic, "forms") as member:
-        # Nobody waits for messages with acks=0, so later ones may overtake them.
+        # Messages with acks=0 are not awaited, so later ones may overtake them.
         messages = sorted(await read(member, len(sent)), key=lambda message: message.timestamp)
     equal([(m.key, m.value, list(m.headers), m.timestamp) for m in messages], sent)
 
 
-@awaited
-async def too_large_a_message_is_refused() -> None:
+@async_test
+async def an_oversized_message_is_rejected() -> None:
     topic = await create("small", max_message_bytes="1000")
-    await refused_later("MessageSizeTooLarge", send(topic, [b"x" * 2000]))
+    await expect_error_async("MessageSizeTooLarge", send(topic, [b"x" * 2000]))
 
 
-@awaited
-async def a_group_shares_partitions_and_goes_on_from_its_commit() -> None:
+@async_test
+async def a_group_shares_partitions_and_resumes_from_its_commit() -> None:
     topic = await create("group", 4)
     async with consumer(topic, "group", enable_auto_commit=False) as first:
         await until(lambda: len(first.assignment()) == 4)
@@ -110,12 +110,12 @@ async def a_group_shares_partitions_and_goes_on_from_its_commit() -> None:
         await read(first, 100)
         await first.commit()
     await send(topic, [b"later"])
-    async with consumer(topic, "group") as heir:
-        equal([message.value for message in await read(heir, 1)], [b"later"])
+    async with consumer(topic, "group") as successor:
+        equal([message.value for message in await read(successor, 1)], [b"later"])
 
 
-@awaited
-async def a_transaction_is_seen_whole_or_not_at_all() -> None:
+@async_test
+async def transactions_are_atomic() -> None:
     source, target = await create("source"), await create("target")
     await send(source, [b"1", b"2", b"3"])
     partition = TopicPartition(source, 0)
@@ -129,7 +129,7 @@ async def a_transaction_is_seen_whole_or_not_at_all() -> None:
             await producer.send_and_wait(target, value)
             await producer.send_offsets_to_transaction({partition: 3}, "aiokafka-transactions")
             await end()
-            # The coordinator answers before the offsets are there.
+            # The coordinator responds before the offsets become visible.
             while await member.committed(partition) != (None if value == b"aborted" else 3):
                 await asyncio.sleep(0.01)
     for level, values in (("read_committed", [b"committed"]), ("read_uncommitted", [b"aborted", b"committed"])):
@@ -137,16 +137,16 @@ async def a_transaction_is_seen_whole_or_not_at_all() -> None:
             equal([message.value for message in await read(reader, len(values))], values)
 
 
-@awaited
+@async_test
 async def topics_are_created_described_changed_and_deleted() -> None:
     topic = await create("admin", 2, retention_ms="1234567")
-    await refused_later("TopicAlreadyExists", create("admin"))
-    await refused_later("InvalidConfig", create("wrong", retention_ms="soon"))
+    await expect_error_async("TopicAlreadyExists", create("admin"))
+    await expect_error_async("InvalidConfig", create("wrong", retention_ms="soon"))
     async with administrator() as admin:
 
         async def retention() -> object:
-            answer = await admin.describe_configs([ConfigResource(ConfigResourceType.TOPIC, topic)])
-            return {entry[0]: entry[1] for entry in answer[0].resources[0][4]}["retention.ms"]
+            response = await admin.describe_configs([ConfigResource(ConfigResourceType.TOPIC, topic)])
+            return {entry[0]: entry[1] for entry in response[0].resources[0][4]}["retention.ms"]
 
         async def partitions() -> int:
             return len((await admin.describe_topics([topic]))[0]["partitions"])
@@ -163,25 +163,25 @@ async def topics_are_created_described_changed_and_deleted() -> None:
             await asyncio.sleep(0.01)
 
 
-@awaited
+@async_test
 async def records_are_deleted_and_offsets_found_by_time() -> None:
     topic = await create("offsets", retention_ms="-1")
     partition = TopicPartition(topic, 0)
     async with AIOKafkaProducer(**COMMON, acks="all") as producer:
         for number in range(10):
-            await producer.send_and_wait(topic, b"%d" % number, timestamp_ms=OLD + 1000 * number)
+            await producer.send_and_wait(topic, b"%d" % number, timestamp_ms=OLD_TIMESTAMP + 1000 * number)
     async with consumer(topic, "offsets") as member, administrator() as admin:
-        equal((await member.offsets_for_times({partition: OLD + 3500}))[partition].offset, 4)
+        equal((await member.offsets_for_times({partition: OLD_TIMESTAMP + 3500}))[partition].offset, 4)
         await admin.delete_records({partition: RecordsToDelete(6)})
         ends = await member.beginning_offsets([partition]), await member.end_offsets([partition])
         equal([end[partition] for end in ends], [6, 10])
 
 
-@awaited
-async def nothing_acknowledged_is_lost_or_doubled_when_the_leader_is_killed() -> None:
+@async_test
+async def nothing_acknowledged_is_lost_or_duplicated_when_the_leader_is_killed() -> None:
     topic = await create("killed", min_insync_replicas="2")
     async with administrator() as admin:
-        # Brokers hear of a new topic a little later.
+        # Metadata reaches the brokers asynchronously.
         while not (partitions := (await admin.describe_topics([topic]))[0]["partitions"]):
             await asyncio.sleep(0.01)
     leader = partitions[0]["leader"]
@@ -191,12 +191,12 @@ async def nothing_acknowledged_is_lost_or_doubled_when_the_leader_is_killed() ->
             sent.append(await producer.send(topic, b"%d" % number))
             if number == 1000:
                 await sent[500]
-                ask("kill", leader)
+                control_broker("kill", leader)
         offsets = [each.offset for each in await asyncio.gather(*sent)]
     async with consumer(topic, "killed") as member:
         messages = await read(member, 2000)
     equal([(m.offset, m.value) for m in messages], [(at, b"%d" % n) for n, at in enumerate(offsets)])
-    ask("start", leader)
+    control_broker("start", leader)
 
 
 main()

@@ -1,4 +1,4 @@
-"""confluent-kafka, and with it librdkafka."""
+"""Interoperability tests with confluent-kafka, which wraps librdkafka."""
 
 from confluent_kafka import (
     OFFSET_INVALID,
@@ -18,7 +18,7 @@ from confluent_kafka.admin import (
     NewTopic,
     OffsetSpec,
 )
-from suite import BOOTSTRAP, OLD, ask, equal, main, refused, test, until
+from suite import BOOTSTRAP, OLD_TIMESTAMP, control_broker, equal, expect_error, main, test, until
 
 COMMON = {"bootstrap.servers": BOOTSTRAP}
 admin = AdminClient(COMMON)
@@ -28,7 +28,7 @@ def create(name: str, partitions: int = 1, **config: str) -> str:
     name = f"confluent-{name}"
     topic = NewTopic(name, partitions, 3, config={key.replace("_", "."): value for key, value in config.items()})
     admin.create_topics([topic])[name].result(30)
-    # Brokers hear of it a little later.
+    # Metadata reaches the brokers asynchronously.
     until(lambda: len(admin.list_topics(name, 10).topics[name].partitions) == partitions)
     return name
 
@@ -54,7 +54,7 @@ def send(topic: str, values: list[bytes], **settings: str) -> None:
 
 
 def read(member: Consumer, count: int, seconds: float = 30) -> list[Message]:
-    """Reads so many messages."""
+    """Reads `count` messages."""
     messages: list[Message] = []
 
     def enough() -> bool:
@@ -77,22 +77,22 @@ def messages_arrive_with_each_acks_and_compression() -> None:
             for number in range(20):
                 value = f"{acks} {codec} {number} ".encode() * 20
                 headers = [("codec", codec.encode()), ("empty", b""), ("null", None)]
-                at = OLD + len(sent)
+                at = OLD_TIMESTAMP + len(sent)
                 producer.produce(topic, value, b"key-%d" % number, headers=headers, timestamp=at)
                 sent.append((b"key-%d" % number, value, headers, at))
             equal(producer.flush(30), 0)
     member = consumer("confluent-forms")
     member.subscribe([topic])
-    # Nobody waits for messages with acks=0, so later ones may overtake them.
+    # Messages with acks=0 are not awaited, so later ones may overtake them.
     messages = sorted(read(member, len(sent)), key=lambda message: message.timestamp())
     equal([(m.key(), m.value(), m.headers(), m.timestamp()[1]) for m in messages], sent)
     member.close()
 
 
 @test
-def too_large_a_message_and_an_unknown_topic_are_refused() -> None:
+def an_oversized_message_and_an_invalid_topic_are_rejected() -> None:
     topic = create("small", max_message_bytes="1000")
-    refused("MSG_SIZE_TOO_LARGE", lambda: send(topic, [b"x" * 2000]))
+    expect_error("MSG_SIZE_TOO_LARGE", lambda: send(topic, [b"x" * 2000]))
     metadata = admin.list_topics("no such topic", timeout=10).topics["no such topic"]
     equal(metadata.error.code(), KafkaError.TOPIC_EXCEPTION)
 
@@ -114,24 +114,24 @@ def group_of_two(protocol: str) -> None:
     first.commit(asynchronous=False)
     first.close()
     send(topic, [b"later"])
-    heir = consumer(group, group_protocol=protocol)
-    heir.subscribe([topic])
-    equal([message.value() for message in read(heir, 1)], [b"later"])
-    heir.close()
+    successor = consumer(group, group_protocol=protocol)
+    successor.subscribe([topic])
+    equal([message.value() for message in read(successor, 1)], [b"later"])
+    successor.close()
 
 
 @test
-def a_classic_group_shares_partitions_and_goes_on_from_its_commit() -> None:
+def a_classic_group_shares_partitions_and_resumes_from_its_commit() -> None:
     group_of_two("classic")
 
 
 @test
-def a_consumer_group_shares_partitions_and_goes_on_from_its_commit() -> None:
+def a_consumer_group_shares_partitions_and_resumes_from_its_commit() -> None:
     group_of_two("consumer")
 
 
 @test
-def a_transaction_is_seen_whole_or_not_at_all() -> None:
+def transactions_are_atomic() -> None:
     source, target = create("source"), create("target")
     send(source, [b"1", b"2", b"3"])
     member = consumer("confluent-transactions", enable_auto_commit=False)
@@ -164,15 +164,15 @@ def a_second_producer_with_the_same_transactional_id_fences_the_first() -> None:
     old.produce(topic, b"old")
     old.flush(30)
     new.init_transactions(30)
-    refused("_FENCED", lambda: old.commit_transaction(30))
+    expect_error("_FENCED", lambda: old.commit_transaction(30))
 
 
 @test
 def topics_are_created_described_changed_and_deleted() -> None:
     topic = create("admin", 2, retention_ms="1234567")
-    refused("TOPIC_ALREADY_EXISTS", lambda: create("admin"))
-    refused("INVALID_REPLICATION_FACTOR", lambda: admin.create_topics([NewTopic("many", 1, 9)])["many"].result(10))
-    refused("INVALID_CONFIG", lambda: create("wrong", retention_ms="soon"))
+    expect_error("TOPIC_ALREADY_EXISTS", lambda: create("admin"))
+    expect_error("INVALID_REPLICATION_FACTOR", lambda: admin.create_topics([NewTopic("many", 1, 9)])["many"].result(10))
+    expect_error("INVALID_CONFIG", lambda: create("wrong", retention_ms="soon"))
     resource = ConfigResource(ConfigResource.Type.TOPIC, topic)
     equal(admin.describe_configs([resource])[resource].result(10)["retention.ms"].value, "1234567")
     entry = ConfigEntry("retention.ms", "7654321", incremental_operation=AlterConfigOpType.SET)
@@ -190,18 +190,18 @@ def records_are_deleted_and_offsets_found_by_time() -> None:
     topic = create("offsets", retention_ms="-1")
     producer = Producer(COMMON)
     for number in range(10):
-        producer.produce(topic, b"%d" % number, timestamp=OLD + 1000 * number)
+        producer.produce(topic, b"%d" % number, timestamp=OLD_TIMESTAMP + 1000 * number)
     equal(producer.flush(30), 0)
     partition = TopicPartition(topic, 0)
 
     def offset(spec: OffsetSpec) -> object:
         return admin.list_offsets({partition: spec})[partition].result(10).offset
 
-    equal(offset(OffsetSpec.for_timestamp(OLD + 3500)), 4)
+    equal(offset(OffsetSpec.for_timestamp(OLD_TIMESTAMP + 3500)), 4)
     equal(offset(OffsetSpec.max_timestamp()), 9)
     equal(admin.delete_records([TopicPartition(topic, 0, 6)])[partition].result(10).low_watermark, 6)
     equal((offset(OffsetSpec.earliest()), offset(OffsetSpec.latest())), (6, 10))
-    refused("OFFSET_OUT_OF_RANGE", lambda: admin.delete_records([TopicPartition(topic, 0, 99)])[partition].result(10))
+    expect_error("OFFSET_OUT_OF_RANGE", lambda: admin.delete_records([TopicPartition(topic, 0, 99)])[partition].result(10))
 
 
 @test
@@ -214,11 +214,11 @@ def offsets_of_a_group_are_listed_changed_and_deleted_with_it() -> None:
     assert group in [each.group_id for each in admin.list_consumer_groups().result(10).valid]
     admin.delete_consumer_groups([group])[group].result(10)
     assert group not in [each.group_id for each in admin.list_consumer_groups().result(10).valid]
-    refused("GROUP_ID_NOT_FOUND", lambda: admin.delete_consumer_groups([group])[group].result(10))
+    expect_error("GROUP_ID_NOT_FOUND", lambda: admin.delete_consumer_groups([group])[group].result(10))
 
 
 @test
-def nothing_acknowledged_is_lost_or_doubled_when_the_leader_is_killed() -> None:
+def nothing_acknowledged_is_lost_or_duplicated_when_the_leader_is_killed() -> None:
     topic = create("killed", min_insync_replicas="2")
     leader = admin.list_topics(topic, 10).topics[topic].partitions[0].leader
     acknowledged: list[bytes | None] = []
@@ -230,20 +230,20 @@ def nothing_acknowledged_is_lost_or_doubled_when_the_leader_is_killed() -> None:
         else:
             acknowledged.append(message.value())
 
-    # With more of them, librdkafka itself may lose or double messages (see docs/server.md).
+    # With more requests in flight, librdkafka itself may lose or duplicate messages (see docs/server.md).
     producer = Producer({**COMMON, "enable.idempotence": True, "max.in.flight.requests.per.connection": 1})
     for number in range(2000):
         producer.produce(topic, b"%d" % number, on_delivery=delivered)
         producer.poll(0.001)
         if number == 1000:
-            ask("kill", leader)
+            control_broker("kill", leader)
     equal(producer.flush(60), 0)
     equal(errors, [])
     member = consumer("confluent-killed")
     member.subscribe([topic])
     equal([message.value() for message in read(member, 2000)], acknowledged)
     member.close()
-    ask("start", leader)
+    control_broker("start", leader)
 
 
 main()

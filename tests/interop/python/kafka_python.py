@@ -1,4 +1,4 @@
-"""kafka-python."""
+"""Interoperability tests with kafka-python."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -8,7 +8,7 @@ from threading import Event, Thread
 from kafka import KafkaConsumer, KafkaProducer, OffsetAndMetadata, TopicPartition
 from kafka.admin import ConfigResource, KafkaAdminClient, OffsetSpec
 from kafka.consumer.fetcher import ConsumerRecord
-from suite import BOOTSTRAP, OLD, ask, equal, main, refused, test, until
+from suite import BOOTSTRAP, OLD_TIMESTAMP, control_broker, equal, expect_error, main, test, until
 
 COMMON = {"bootstrap_servers": BOOTSTRAP.split(",")}
 admin = KafkaAdminClient(**COMMON)
@@ -35,10 +35,10 @@ def send(topic: str, values: list[bytes], **settings: str) -> None:
 
 @contextmanager
 def polled(member: KafkaConsumer) -> Iterator[None]:
-    """Polls a consumer on a thread of its own, as programs do.
+    """Polls a consumer in a background thread.
 
-    Each poll waits long: a join that ends between two polls is lost in kafka-python, and the consumer then has no
-    partitions for ever, whatever the cluster.
+    The poll timeout is long because kafka-python loses a join that completes between two polls; the consumer then never
+    gets partitions, on any cluster.
     """
     done = Event()
 
@@ -56,7 +56,7 @@ def polled(member: KafkaConsumer) -> Iterator[None]:
 
 
 def read(member: KafkaConsumer, count: int) -> list[ConsumerRecord]:
-    """Reads so many messages."""
+    """Reads `count` messages."""
     messages: list[ConsumerRecord] = []
 
     def enough() -> bool:
@@ -79,25 +79,25 @@ def messages_arrive_with_each_acks_and_compression() -> None:
                 for number in range(20):
                     key, value = b"key-%d" % number, f"{acks} {codec} {number} ".encode() * 20
                     headers = [("codec", str(codec).encode()), ("empty", b"")]
-                    at = OLD + len(sent)
+                    at = OLD_TIMESTAMP + len(sent)
                     producer.send(topic, value, key, headers, timestamp_ms=at)
                     sent.append((key, value, headers, at))
                 producer.flush(30)
     member = consumer(topic, "forms")
-    # Nobody waits for messages with acks=0, so later ones may overtake them.
+    # Messages with acks=0 are not awaited, so later ones may overtake them.
     messages = sorted(read(member, len(sent)), key=lambda message: message.timestamp)
     equal([(m.key, m.value, list(m.headers), m.timestamp) for m in messages], sent)
     member.close()
 
 
 @test
-def too_large_a_message_is_refused() -> None:
+def an_oversized_message_is_rejected() -> None:
     topic = create("small", max_message_bytes="1000")
-    refused("MessageSizeTooLarge", lambda: send(topic, [b"x" * 2000]))
+    expect_error("MessageSizeTooLarge", lambda: send(topic, [b"x" * 2000]))
 
 
 @test
-def a_group_shares_partitions_and_goes_on_from_its_commit() -> None:
+def a_group_shares_partitions_and_resumes_from_its_commit() -> None:
     topic = create("group", 4)
     first, second = (consumer(topic, "group", enable_auto_commit=False) for _ in range(2))
     with polled(first):
@@ -113,13 +113,13 @@ def a_group_shares_partitions_and_goes_on_from_its_commit() -> None:
     first.commit()
     first.close()
     send(topic, [b"later"])
-    heir = consumer(topic, "group")
-    equal([message.value for message in read(heir, 1)], [b"later"])
-    heir.close()
+    successor = consumer(topic, "group")
+    equal([message.value for message in read(successor, 1)], [b"later"])
+    successor.close()
 
 
 @test
-def a_transaction_is_seen_whole_or_not_at_all() -> None:
+def transactions_are_atomic() -> None:
     source, target = create("source"), create("target")
     send(source, [b"1", b"2", b"3"])
     member = consumer(source, "transactions", enable_auto_commit=False)
@@ -138,7 +138,7 @@ def a_transaction_is_seen_whole_or_not_at_all() -> None:
             producer.send_offsets_to_transaction(offsets, member.group_metadata())
             producer.flush(30)
             end()
-            # The coordinator answers before the offsets are there.
+            # The coordinator responds before the offsets become visible.
             until(partial(committed, None if value == b"aborted" else 3))
     member.close()
     for level, values in (("read_committed", [b"committed"]), ("read_uncommitted", [b"aborted", b"committed"])):
@@ -150,9 +150,9 @@ def a_transaction_is_seen_whole_or_not_at_all() -> None:
 @test
 def topics_are_created_described_changed_and_deleted() -> None:
     topic = create("admin", 2, retention_ms="1234567")
-    refused("TopicAlreadyExists", lambda: create("admin"))
-    refused("InvalidReplicationFactor", lambda: admin.create_topics({"many": {"replication_factor": 9}}))
-    refused("InvalidConfig", lambda: create("wrong", retention_ms="soon"))
+    expect_error("TopicAlreadyExists", lambda: create("admin"))
+    expect_error("InvalidReplicationFactor", lambda: admin.create_topics({"many": {"replication_factor": 9}}))
+    expect_error("InvalidConfig", lambda: create("wrong", retention_ms="soon"))
 
     def retention() -> object:
         described = admin.describe_configs([ConfigResource("TOPIC", topic)])
@@ -172,17 +172,17 @@ def records_are_deleted_and_offsets_found_by_time() -> None:
     topic = create("offsets", retention_ms="-1")
     with KafkaProducer(**COMMON) as producer:
         for number in range(10):
-            producer.send(topic, b"%d" % number, timestamp_ms=OLD + 1000 * number)
+            producer.send(topic, b"%d" % number, timestamp_ms=OLD_TIMESTAMP + 1000 * number)
     partition = TopicPartition(topic, 0)
 
     def offset(spec: int) -> object:
         return admin.list_partition_offsets({partition: spec})[partition].offset
 
-    equal(offset(OLD + 3500), 4)
+    equal(offset(OLD_TIMESTAMP + 3500), 4)
     equal(offset(OffsetSpec.MAX_TIMESTAMP), 9)
     admin.delete_records({partition: 6})
     equal((offset(OffsetSpec.EARLIEST), offset(OffsetSpec.LATEST)), (6, 10))
-    refused("OffsetOutOfRange", lambda: admin.delete_records({partition: 99}))
+    expect_error("OffsetOutOfRange", lambda: admin.delete_records({partition: 99}))
 
 
 @test
@@ -200,7 +200,7 @@ def offsets_of_a_group_are_listed_changed_and_deleted_with_it() -> None:
 
 
 @test
-def nothing_acknowledged_is_lost_or_doubled_when_the_leader_is_killed() -> None:
+def nothing_acknowledged_is_lost_or_duplicated_when_the_leader_is_killed() -> None:
     topic = create("killed", min_insync_replicas="2")
     leader = admin.describe_topics([topic])[0]["partitions"][0]["leader_id"]
     with KafkaProducer(**COMMON, acks="all", enable_idempotence=True) as producer:
@@ -209,12 +209,12 @@ def nothing_acknowledged_is_lost_or_doubled_when_the_leader_is_killed() -> None:
             sent.append(producer.send(topic, b"%d" % number))
             if number == 1000:
                 sent[500].get(30)
-                ask("kill", leader)
+                control_broker("kill", leader)
         offsets = [each.get(60).offset for each in sent]
     member = consumer(topic, "killed")
     equal([(m.offset, m.value) for m in read(member, 2000)], [(at, b"%d" % n) for n, at in enumerate(offsets)])
     member.close()
-    ask("start", leader)
+    control_broker("start", leader)
 
 
 main()

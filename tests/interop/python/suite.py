@@ -1,4 +1,4 @@
-"""What the programs of all Python clients share: they run their tests in order, and may kill brokers."""
+"""Test harness shared by the Python clients. It runs tests in order and can kill brokers."""
 
 import sys
 import time
@@ -7,33 +7,33 @@ from collections.abc import Callable
 
 BOOTSTRAP = sys.argv[1]
 TESTS: list[Callable[[], None]] = []
-# A time of 2023, in ms. Only a topic with `retention.ms` -1 keeps such messages.
-OLD = 1_700_000_000_000
+# A timestamp in 2023, in ms. Such messages are only retained with `retention.ms=-1`.
+OLD_TIMESTAMP = 1_700_000_000_000
 
 
 def test(function: Callable[[], None]) -> Callable[[], None]:
-    """Marks a test. Its name is what it shows."""
+    """Registers a test."""
     TESTS.append(function)
     return function
 
 
-def ask(verb: str, broker: int) -> None:
-    """Asks whoever started this program to kill or start a broker, and waits until that is done."""
+def control_broker(verb: str, broker: int) -> None:
+    """Asks the parent process to kill or start a broker, and waits for confirmation."""
     print(f"! {verb} {broker}", flush=True)
     assert sys.stdin.readline() == "done\n"
 
 
 def until(condition: Callable[[], object], seconds: float = 30) -> object:
-    """Waits for something that comes later. The condition itself may wait a little."""
+    """Polls a condition, which may block briefly, until it is true. Returns its value."""
     end = time.monotonic() + seconds
     while not (value := condition()):
-        assert time.monotonic() < end, f"still not so after {seconds} s"
+        assert time.monotonic() < end, f"condition not met after {seconds} s"
         time.sleep(0.01)
     return value
 
 
 def equal(found: object, expected: object) -> None:
-    """Of long lists, it shows where they begin to differ."""
+    """Asserts equality. For lists of equal length, reports the first difference."""
     if found == expected:
         return
     if isinstance(found, list) and isinstance(expected, list) and len(found) == len(expected):
@@ -42,11 +42,11 @@ def equal(found: object, expected: object) -> None:
     raise AssertionError(f"found {str(found)[:300]}, expected {str(expected)[:300]}")
 
 
-def refused(error: str, action: Callable[[], object]) -> None:
-    """The action fails with this error of Kafka."""
+def expect_error(error: str, action: Callable[[], object]) -> None:
+    """Asserts that the action fails with the given Kafka error."""
     try:
         action()
-    except Exception as e:  # noqa: BLE001 (each client has its own)
+    except Exception as e:  # noqa: BLE001 (each client has its own exception types)
         assert error in f"{type(e).__name__} {e}", f"{error} expected: {type(e).__name__}: {e}"
     else:
         raise AssertionError(f"{error} expected, but it succeeded")
@@ -56,13 +56,13 @@ def main() -> None:
     failed = False
     for function in TESTS:
         name = function.__name__.replace("_", " ")
-        begun = time.monotonic()
+        start = time.monotonic()
         try:
             function()
-        except Exception as e:  # noqa: BLE001 (the next test runs all the same)
+        except Exception as e:  # noqa: BLE001 (continue with the next test)
             failed = True
             traceback.print_exc()
             print(f"FAILED {name}: {type(e).__name__}: {e}".replace("\n", " "), flush=True)
         else:
-            print(f"ok {name} ({time.monotonic() - begun:.1f} s)", flush=True)
+            print(f"ok {name} ({time.monotonic() - start:.1f} s)", flush=True)
     sys.exit(failed)

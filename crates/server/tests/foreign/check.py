@@ -1,4 +1,4 @@
-"""A client that is not ours against `highwater up`: nothing acknowledged is lost while brokers are killed.
+"""Tests `highwater up` with a third-party client: no acknowledged message is lost while brokers are killed.
 
 Usage: check.py path/to/highwater     (needs confluent-kafka; .ci/server installs it and calls this)
 """
@@ -23,7 +23,7 @@ class Cluster:
     def __init__(self, directory: str) -> None:
         command = [HIGHWATER, "up", "--quiet", "--port", "0", "--dir", directory]
         self.process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
-        # Whatever goes wrong here, it does not stay behind.
+        # Kill the cluster even if the test fails.
         atexit.register(self.process.kill)
         self.ports: dict[str, str] = {}
         for line in self.process.stdout or ():
@@ -43,18 +43,18 @@ class Cluster:
 
     def stop(self) -> None:
         self.process.send_signal(signal.SIGTERM)
-        assert self.process.wait(60) == 0, "it stops in order"
+        assert self.process.wait(60) == 0, "the cluster did not shut down cleanly"
 
 
 def produce(cluster: Cluster) -> set[bytes | None]:
-    """Sends messages and kills each broker once on the way. Returns what was acknowledged."""
+    """Sends messages, killing each broker once. Returns the acknowledged values."""
     acknowledged = set[bytes | None]()
 
     def delivered(error: KafkaError | None, message: Message) -> None:
         assert error is None, error
         acknowledged.add(message.value())
 
-    # With more of them, librdkafka itself may lose or double messages (see docs/server.md).
+    # With more requests in flight, librdkafka itself may lose or duplicate messages (see docs/server.md).
     once = {"enable.idempotence": True, "max.in.flight.requests.per.connection": 1}
     producer = Producer({"bootstrap.servers": cluster.brokers(), "acks": "all", **once})
     for number in range(MESSAGES):
@@ -71,14 +71,14 @@ def produce(cluster: Cluster) -> set[bytes | None]:
 
 
 def consume(cluster: Cluster, group: str, expected: set[bytes | None]) -> int:
-    """Reads the topic as a member of a group until everything expected was there. Returns how many there were."""
+    """Consumes the topic in a group until all expected values have arrived. Returns the number of messages read."""
     settings = {"bootstrap.servers": cluster.brokers(), "group.id": group, "auto.offset.reset": "earliest"}
     consumer = Consumer(settings)
     consumer.subscribe(["purchases"])
     count, missing = 0, set(expected)
     while missing:
         message = consumer.poll(60)
-        assert message is not None, f"{len(missing)} acknowledged messages are not there"
+        assert message is not None, f"{len(missing)} acknowledged messages are missing"
         if message.error() is None:
             count += 1
             missing.discard(message.value())

@@ -1,4 +1,4 @@
-// Command franz lets franz-go do its everyday work.
+// Command franz runs the interoperability tests with franz-go.
 package main
 
 import (
@@ -27,13 +27,13 @@ func create(name string, partitions int32, config map[string]*string) string {
 	name = "franz-" + name
 	created := Must(admin.CreateTopic(ctx, partitions, 3, config, name))
 	Ok(created.Err)
-	// Brokers hear of it a little later.
+	// Metadata reaches the brokers asynchronously.
 	Until(func() bool { return len(Must(admin.ListTopics(ctx, name))[name].Partitions) == int(partitions) })
 	return name
 }
 
-// Messages of 2023 are not too old for such a topic.
-var forever = map[string]*string{"retention.ms": kadm.StringPtr("-1")}
+// Topic settings that retain the tests' messages with timestamps from 2023.
+var retainForever = map[string]*string{"retention.ms": kadm.StringPtr("-1")}
 
 func member(topic, group string, options ...kgo.Opt) *kgo.Client {
 	start := kgo.ConsumeResetOffset(kgo.NewOffset().AtStart())
@@ -46,7 +46,7 @@ func send(producer *kgo.Client, topic string, values ...string) {
 	}
 }
 
-// read returns so many messages.
+// read polls until it has count records.
 func read(consumer *kgo.Client, count int) (records []*kgo.Record) {
 	limit, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
@@ -66,7 +66,7 @@ func values(records []*kgo.Record) (values []string) {
 }
 
 func forms() {
-	topic := create("forms", 1, forever)
+	topic := create("forms", 1, retainForever)
 	type message struct {
 		key, value, header string
 		at                 int64
@@ -99,7 +99,7 @@ func forms() {
 	for _, r := range read(consumer, len(sent)) {
 		found = append(found, message{string(r.Key), string(r.Value), string(r.Headers[0].Value), r.Timestamp.UnixMilli()})
 	}
-	// Nobody waits for messages with acks=0, so later ones may overtake them.
+	// Messages with acks=0 are not awaited, so later ones may overtake them.
 	slices.SortFunc(found, func(a, b message) int { return int(a.at - b.at) })
 	Equal(found, sent)
 }
@@ -109,7 +109,7 @@ func tooLarge() {
 	producer := client(kgo.ProducerBatchCompression(kgo.NoCompression()))
 	defer producer.Close()
 	record := kgo.Record{Topic: topic, Value: make([]byte, 2000)}
-	Refused(producer.ProduceSync(ctx, &record).FirstErr(), "MESSAGE_TOO_LARGE")
+	ExpectError(producer.ProduceSync(ctx, &record).FirstErr(), "MESSAGE_TOO_LARGE")
 }
 
 func group() {
@@ -136,10 +136,10 @@ func group() {
 	read(first, 100)
 	Ok(first.CommitUncommittedOffsets(ctx))
 	first.Close()
-	heir := member(topic, "group")
-	defer heir.Close()
-	send(heir, topic, "later")
-	Equal(values(read(heir, 1)), []string{"later"})
+	successor := member(topic, "group")
+	defer successor.Close()
+	send(successor, topic, "later")
+	Equal(values(read(successor, 1)), []string{"later"})
 }
 
 func transactions() {
@@ -152,7 +152,7 @@ func transactions() {
 	defer producer.Close()
 	send(producer, source, "1", "2", "3")
 	for _, end := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit} {
-		// What was read in an aborted transaction comes again.
+		// Records read in an aborted transaction are delivered again.
 		for count := 0; count < 3; {
 			fetches := session.PollFetches(ctx)
 			Ok(fetches.Err())
@@ -165,25 +165,25 @@ func transactions() {
 		Equal(committed, end == kgo.TryCommit)
 	}
 	Until(func() bool {
-		offset, there := Must(admin.FetchOffsets(ctx, "franz-transactions")).Lookup(source, 0)
-		return there && offset.At == 3
+		offset, exists := Must(admin.FetchOffsets(ctx, "franz-transactions")).Lookup(source, 0)
+		return exists && offset.At == 3
 	})
-	careful := member(target, "committed", kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-	defer careful.Close()
-	Equal(values(read(careful, 1)), []string{"committed"})
-	careless := member(target, "uncommitted")
-	defer careless.Close()
-	Equal(values(read(careless, 2)), []string{"aborted", "committed"})
+	committedReader := member(target, "committed", kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	defer committedReader.Close()
+	Equal(values(read(committedReader, 1)), []string{"committed"})
+	uncommittedReader := member(target, "uncommitted")
+	defer uncommittedReader.Close()
+	Equal(values(read(uncommittedReader, 2)), []string{"aborted", "committed"})
 }
 
 func topics() {
 	topic := create("admin", 2, map[string]*string{"retention.ms": kadm.StringPtr("1234567")})
 	_, err := admin.CreateTopic(ctx, 1, 3, nil, topic)
-	Refused(err, "TOPIC_ALREADY_EXISTS")
+	ExpectError(err, "TOPIC_ALREADY_EXISTS")
 	_, err = admin.CreateTopic(ctx, 1, 9, nil, "many")
-	Refused(err, "INVALID_REPLICATION_FACTOR")
+	ExpectError(err, "INVALID_REPLICATION_FACTOR")
 	_, err = admin.CreateTopic(ctx, 1, 3, map[string]*string{"retention.ms": kadm.StringPtr("soon")}, "wrong")
-	Refused(err, "INVALID_CONFIG")
+	ExpectError(err, "INVALID_CONFIG")
 	retention := func() string {
 		config := Must(Must(admin.DescribeTopicConfigs(ctx, topic)).On(topic, nil))
 		at := slices.IndexFunc(config.Configs, func(each kadm.Config) bool { return each.Key == "retention.ms" })
@@ -200,7 +200,7 @@ func topics() {
 }
 
 func offsets() {
-	topic := create("offsets", 1, forever)
+	topic := create("offsets", 1, retainForever)
 	producer := client()
 	defer producer.Close()
 	for number := range 10 {
@@ -222,7 +222,7 @@ func offsets() {
 	Ok(until(6))
 	Equal(offset(admin.ListStartOffsets(ctx, topic)), int64(6))
 	Equal(offset(admin.ListEndOffsets(ctx, topic)), int64(10))
-	Refused(until(99), "OFFSET_OUT_OF_RANGE")
+	ExpectError(until(99), "OFFSET_OUT_OF_RANGE")
 }
 
 func commits() {
@@ -236,7 +236,7 @@ func commits() {
 	Ok(Must(admin.DeleteGroup(ctx, group)).Err)
 	Equal(slices.Contains(Must(admin.ListGroups(ctx)).Groups(), group), false)
 	_, err := admin.DeleteGroup(ctx, group)
-	Refused(err, "GROUP_ID_NOT_FOUND")
+	ExpectError(err, "GROUP_ID_NOT_FOUND")
 }
 
 func killed() {
@@ -252,7 +252,7 @@ func killed() {
 		producer.Produce(ctx, &record, func(_ *kgo.Record, err error) { errors <- err })
 		if number == 1000 {
 			Ok(<-errors)
-			Ask("kill", leader)
+			ControlBroker("kill", leader)
 		}
 	}
 	for range 1999 {
@@ -261,18 +261,18 @@ func killed() {
 	consumer := member(topic, "killed")
 	defer consumer.Close()
 	Equal(values(read(consumer, 2000)), sent)
-	Ask("start", leader)
+	ControlBroker("start", leader)
 }
 
 func main() {
 	Main(
 		Test{Name: "messages arrive with each acks and compression", Run: forms},
-		Test{Name: "too large a message is refused", Run: tooLarge},
-		Test{Name: "a group shares partitions and goes on from its commit", Run: group},
-		Test{Name: "a transaction is seen whole or not at all", Run: transactions},
+		Test{Name: "an oversized message is rejected", Run: tooLarge},
+		Test{Name: "a group shares partitions and resumes from its commit", Run: group},
+		Test{Name: "transactions are atomic", Run: transactions},
 		Test{Name: "topics are created, described, changed and deleted", Run: topics},
 		Test{Name: "records are deleted, and offsets found by time", Run: offsets},
 		Test{Name: "offsets of a group are changed, and deleted with it", Run: commits},
-		Test{Name: "nothing acknowledged is lost or doubled when the leader is killed", Run: killed},
+		Test{Name: "nothing acknowledged is lost or duplicated when the leader is killed", Run: killed},
 	)
 }

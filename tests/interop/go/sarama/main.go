@@ -1,4 +1,4 @@
-// Command sarama lets sarama do its everyday work.
+// Command sarama runs the interoperability tests with sarama.
 package main
 
 import (
@@ -28,13 +28,13 @@ func settings() *sarama.Config {
 func create(name string, partitions int32, config map[string]*string) string {
 	name = "sarama-" + name
 	Ok(admin.CreateTopic(name, &sarama.TopicDetail{NumPartitions: partitions, ReplicationFactor: 3, ConfigEntries: config}, false))
-	// Brokers hear of it a little later.
+	// Metadata reaches the brokers asynchronously.
 	Until(func() bool { return len(Must(admin.DescribeTopics([]string{name}))[0].Partitions) == int(partitions) })
 	return name
 }
 
-// Messages of 2023 are not too old for such a topic.
-var forever = map[string]*string{"retention.ms": text("-1")}
+// Topic settings that retain the tests' messages with timestamps from 2023.
+var retainForever = map[string]*string{"retention.ms": text("-1")}
 
 func text(value string) *string { return &value }
 
@@ -46,7 +46,7 @@ func send(topic string, values ...string) {
 	}
 }
 
-// read returns so many messages from the beginning of partition 0.
+// read returns the first count messages of partition 0.
 func read(topic string, count int, config *sarama.Config) (messages []*sarama.ConsumerMessage) {
 	consumer := Must(sarama.NewConsumer(Brokers, config))
 	defer consumer.Close()
@@ -72,7 +72,7 @@ func values(messages []*sarama.ConsumerMessage) (values []string) {
 }
 
 func forms() {
-	topic := create("forms", 1, forever)
+	topic := create("forms", 1, retainForever)
 	type message struct {
 		key, value, header string
 		at                 int64
@@ -100,7 +100,7 @@ func forms() {
 	for _, m := range read(topic, len(sent), settings()) {
 		found = append(found, message{string(m.Key), string(m.Value), string(m.Headers[0].Value), m.Timestamp.UnixMilli()})
 	}
-	// Nobody waits for messages with acks=0, so later ones may overtake them.
+	// Messages with acks=0 are not awaited, so later ones may overtake them.
 	slices.SortFunc(found, func(a, b message) int { return int(a.at - b.at) })
 	Equal(found, sent)
 }
@@ -110,10 +110,10 @@ func tooLarge() {
 	producer := Must(sarama.NewSyncProducer(Brokers, settings()))
 	defer producer.Close()
 	_, _, err := producer.SendMessage(&sarama.ProducerMessage{Topic: topic, Value: sarama.ByteEncoder(make([]byte, 2000))})
-	Refused(err, "too large")
+	ExpectError(err, "too large")
 }
 
-// member is one of a group. It commits what it has read.
+// member is a consumer group member that commits each message it reads.
 type member struct {
 	topic    string
 	group    sarama.ConsumerGroup
@@ -178,15 +178,15 @@ func group() {
 	for number := range 100 {
 		send(topic, fmt.Sprint(number))
 	}
-	// A rebalance may bring some twice.
+	// A rebalance may redeliver some messages.
 	for all := map[string]bool{}; len(all) < 100; {
 		all[<-first.messages] = true
 	}
 	first.leave()
 	send(topic, "later")
-	heir := join(topic, "sarama-group")
-	defer heir.leave()
-	Equal(<-heir.messages, "later")
+	successor := join(topic, "sarama-group")
+	defer successor.leave()
+	Equal(<-successor.messages, "later")
 }
 
 func transactions() {
@@ -199,8 +199,8 @@ func transactions() {
 	defer producer.Close()
 	offsets := map[string][]*sarama.PartitionOffsetMetadata{source: {{Partition: 0, Offset: 3, LeaderEpoch: -1}}}
 	committed := func() int64 {
-		answer := Must(admin.ListConsumerGroupOffsets(group, map[string][]int32{source: {0}}))
-		return answer.GetBlock(source, 0).Offset
+		response := Must(admin.ListConsumerGroupOffsets(group, map[string][]int32{source: {0}}))
+		return response.GetBlock(source, 0).Offset
 	}
 	for _, value := range []string{"aborted", "committed"} {
 		Ok(producer.BeginTxn())
@@ -216,9 +216,9 @@ func transactions() {
 		}
 	}
 	Equal(values(read(target, 2, settings())), []string{"aborted", "committed"})
-	careful := settings()
-	careful.Consumer.IsolationLevel = sarama.ReadCommitted
-	Equal(values(read(target, 1, careful)), []string{"committed"})
+	readCommitted := settings()
+	readCommitted.Consumer.IsolationLevel = sarama.ReadCommitted
+	Equal(values(read(target, 1, readCommitted)), []string{"committed"})
 }
 
 func topics() {
@@ -226,9 +226,9 @@ func topics() {
 	one := func(factor int16, config map[string]*string) *sarama.TopicDetail {
 		return &sarama.TopicDetail{NumPartitions: 1, ReplicationFactor: factor, ConfigEntries: config}
 	}
-	Refused(admin.CreateTopic(topic, one(3, nil), false), "already exists")
-	Refused(admin.CreateTopic("many", one(9, nil), false), "Replication-factor is invalid")
-	Refused(admin.CreateTopic("wrong", one(3, map[string]*string{"retention.ms": text("soon")}), false), "onfiguration is invalid")
+	ExpectError(admin.CreateTopic(topic, one(3, nil), false), "already exists")
+	ExpectError(admin.CreateTopic("many", one(9, nil), false), "Replication-factor is invalid")
+	ExpectError(admin.CreateTopic("wrong", one(3, map[string]*string{"retention.ms": text("soon")}), false), "onfiguration is invalid")
 	retention := func() string {
 		resource := sarama.ConfigResource{Type: sarama.TopicResource, Name: topic, ConfigNames: []string{"retention.ms"}}
 		return Must(admin.DescribeConfig(resource))[0].Value
@@ -242,11 +242,11 @@ func topics() {
 	Ok(admin.CreatePartitions(topic, 5, nil, false))
 	Until(func() bool { return len(Must(admin.DescribeTopics([]string{topic}))[0].Partitions) == 5 })
 	Ok(admin.DeleteTopic(topic))
-	Until(func() bool { _, there := Must(admin.ListTopics())[topic]; return !there })
+	Until(func() bool { _, exists := Must(admin.ListTopics())[topic]; return !exists })
 }
 
 func offsets() {
-	topic := create("offsets", 1, forever)
+	topic := create("offsets", 1, retainForever)
 	producer := Must(sarama.NewSyncProducer(Brokers, settings()))
 	defer producer.Close()
 	for number := range 10 {
@@ -260,7 +260,7 @@ func offsets() {
 	Equal(offset(1_700_000_003_500), int64(4))
 	Ok(admin.DeleteRecords(topic, map[int32]int64{0: 6}))
 	Equal([]int64{offset(sarama.OffsetOldest), offset(sarama.OffsetNewest)}, []int64{6, 10})
-	Refused(admin.DeleteRecords(topic, map[int32]int64{0: 99}), "outside the range")
+	ExpectError(admin.DeleteRecords(topic, map[int32]int64{0: 99}), "outside the range")
 }
 
 func commits() {
@@ -269,10 +269,10 @@ func commits() {
 	Must(admin.AlterConsumerGroupOffsets(group, wanted, nil))
 	found := Must(admin.ListConsumerGroupOffsets(group, map[string][]int32{topic: {0}})).GetBlock(topic, 0)
 	Equal([]any{found.Offset, found.Metadata}, []any{int64(7), "note"})
-	there := func() bool { _, there := Must(admin.ListConsumerGroups())[group]; return there }
-	Equal(there(), true)
+	exists := func() bool { _, exists := Must(admin.ListConsumerGroups())[group]; return exists }
+	Equal(exists(), true)
 	Ok(admin.DeleteConsumerGroup(group))
-	Equal(there(), false)
+	Equal(exists(), false)
 }
 
 func killed() {
@@ -289,7 +289,7 @@ func killed() {
 		for number := range 2000 {
 			if number == 1000 {
 				<-acknowledged
-				Ask("kill", leader)
+				ControlBroker("kill", leader)
 			}
 			producer.Input() <- &sarama.ProducerMessage{Topic: topic, Value: sarama.StringEncoder(fmt.Sprint(number))}
 		}
@@ -305,18 +305,18 @@ func killed() {
 	}
 	Ok(producer.Close())
 	Equal(values(read(topic, 2000, settings())), sent)
-	Ask("start", leader)
+	ControlBroker("start", leader)
 }
 
 func main() {
 	Main(
 		Test{Name: "messages arrive with each acks and compression", Run: forms},
-		Test{Name: "too large a message is refused", Run: tooLarge},
-		Test{Name: "a group shares partitions and goes on from its commit", Run: group},
-		Test{Name: "a transaction is seen whole or not at all", Run: transactions},
+		Test{Name: "an oversized message is rejected", Run: tooLarge},
+		Test{Name: "a group shares partitions and resumes from its commit", Run: group},
+		Test{Name: "transactions are atomic", Run: transactions},
 		Test{Name: "topics are created, described, changed and deleted", Run: topics},
 		Test{Name: "records are deleted, and offsets found by time", Run: offsets},
 		Test{Name: "offsets of a group are changed, and deleted with it", Run: commits},
-		Test{Name: "nothing acknowledged is lost or doubled when the leader is killed", Run: killed},
+		Test{Name: "nothing acknowledged is lost or duplicated when the leader is killed", Run: killed},
 	)
 }

@@ -1,4 +1,4 @@
-// Package suite is what the programs of both Go clients share: they run their tests in order, and may kill brokers.
+// Package suite is the test harness shared by both Go clients. It runs tests in order and can kill brokers.
 package suite
 
 import (
@@ -14,9 +14,9 @@ import (
 // Brokers are the addresses of the cluster.
 var Brokers = strings.Split(os.Args[1], ",")
 
-var answers = bufio.NewReader(os.Stdin)
+var replies = bufio.NewReader(os.Stdin)
 
-// Test is named by what it shows.
+// Test is a named test function.
 type Test struct {
 	Name string
 	Run  func()
@@ -26,12 +26,12 @@ type Test struct {
 func Main(tests ...Test) {
 	code := 0
 	for _, test := range tests {
-		begun := time.Now()
+		start := time.Now()
 		if failure := run(test); failure != nil {
 			code = 1
 			fmt.Printf("FAILED %s: %s\n", test.Name, strings.ReplaceAll(fmt.Sprint(failure), "\n", " "))
 		} else {
-			fmt.Printf("ok %s (%.1f s)\n", test.Name, time.Since(begun).Seconds())
+			fmt.Printf("ok %s (%.1f s)\n", test.Name, time.Since(start).Seconds())
 		}
 	}
 	os.Exit(code)
@@ -47,46 +47,46 @@ func run(test Test) (failure any) {
 	return nil
 }
 
-// Ask lets whoever started this program kill or start a broker, and waits until that is done.
-func Ask(verb string, broker int32) {
+// ControlBroker asks the parent process to kill or start a broker, and waits for confirmation.
+func ControlBroker(verb string, broker int32) {
 	fmt.Printf("! %s %d\n", verb, broker)
-	if answer, _ := answers.ReadString('\n'); answer != "done\n" {
-		panic("nobody did it: " + answer)
+	if reply, _ := replies.ReadString('\n'); reply != "done\n" {
+		panic("unexpected reply from the parent process: " + reply)
 	}
 }
 
-// Ok ends the test at an error.
+// Ok fails the test if err is not nil.
 func Ok(err error) {
 	if err != nil {
 		panic(err)
 	}
 }
 
-// Must is Ok for an action with a result.
+// Must is like Ok for a call that also returns a value.
 func Must[T any](value T, err error) T {
 	Ok(err)
 	return value
 }
 
-// Refused ends the test if an error is not the expected one.
-func Refused(err error, expected string) {
+// ExpectError fails the test unless err contains the expected text.
+func ExpectError(err error, expected string) {
 	if err == nil || !strings.Contains(err.Error(), expected) {
 		panic(fmt.Sprintf("%q expected, not %v", expected, err))
 	}
 }
 
-// Equal ends the test if two values differ.
+// Equal fails the test if two values differ.
 func Equal(found, expected any) {
 	if !reflect.DeepEqual(found, expected) {
 		panic(fmt.Sprintf("found %.300q, expected %.300q", fmt.Sprint(found), fmt.Sprint(expected)))
 	}
 }
 
-// Until waits for something that comes later.
+// Until polls a condition and fails the test after 30 seconds.
 func Until(condition func() bool) {
 	for end := time.Now().Add(30 * time.Second); !condition(); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(end) {
-			panic("still not so after 30 s")
+			panic("condition not met after 30 s")
 		}
 	}
 }
