@@ -1,60 +1,44 @@
-//! What the simulator once found, kept from coming back: each row of `scenarios/faults/README.md` is a scenario, the seed
-//! that showed the bug, and its story.
+//! Regression tests for bugs that the simulator found in Highwater: each file in `scenarios/faults` must pass with the
+//! seeds that showed its bug.
 
 use std::path::{Path, PathBuf};
 
 use reports::Verdict;
+use serde_json::Value;
 use sim::runner::{self, RunOptions};
 use sim::scenario;
-use wire::sorted::SortedSet;
 
-struct Fault {
-    file: String,
-    seed: u64,
-    story: String,
+fn scenario_paths() -> Vec<PathBuf> {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/faults");
+    let paths = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let mut paths: Vec<PathBuf> =
+        paths.filter(|path| path.extension().is_some_and(|e| e == "json")).collect();
+    paths.sort();
+    paths
 }
 
-fn folder() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/faults")
-}
-
-/// The rows of the table: a file, a seed, where it was mended, what went wrong.
-fn told() -> Vec<Fault> {
-    let text = std::fs::read_to_string(folder().join("README.md")).unwrap();
-    let rows = text.lines().filter(|line| line.starts_with("| `"));
-    rows.map(|line| {
-        let cells: Vec<&str> = line.trim_matches('|').split(" | ").map(str::trim).collect();
-        let [file, seed, _, story] = cells[..] else { panic!("not four cells: {line}") };
-        let seed = seed.parse().unwrap_or_else(|_| panic!("no seed: {line}"));
-        Fault { file: file.trim_matches('`').to_owned(), seed, story: story.to_owned() }
-    })
-    .collect()
+/// Parses the seeds at the end of a scenario's `from`: "…, seed 4" or "…, seeds 3, 4, 92".
+fn parse_seeds(from: &str) -> Option<Vec<u64>> {
+    let (_, seeds) = from.rsplit_once(" seed ").or_else(|| from.rsplit_once(" seeds "))?;
+    seeds.split(", ").map(|seed| seed.parse().ok()).collect()
 }
 
 #[test]
-fn what_was_found_stays_mended() {
-    for fault in told() {
-        let scenario = scenario::load(&folder().join(&fault.file)).unwrap().variant(None).unwrap();
-        let options = RunOptions::of_seed(fault.seed);
-        let report =
-            runner::run(&scenario, &options).unwrap_or_else(|e| panic!("{}: {e}", fault.story)).report;
-        assert_eq!(
-            report.verdict,
-            Verdict::Pass,
-            "{}, seed {}: {}\n{:?}",
-            fault.file,
-            fault.seed,
-            fault.story,
-            report.why
-        );
+fn former_bugs_stay_fixed() {
+    let paths = scenario_paths();
+    assert!(!paths.is_empty(), "scenarios/faults has no scenarios");
+    for path in paths {
+        let name = path.display();
+        let file = scenario::load(&path).unwrap();
+        let document: Value = file.document(None, &[]).unwrap();
+        let about = document["about"].as_str().unwrap_or_else(|| panic!("{name}: \"about\" is missing"));
+        let seeds = document["from"].as_str().and_then(parse_seeds);
+        let scenario = file.variant(None).unwrap();
+        for seed in seeds.unwrap_or_else(|| panic!("{name}: \"from\" must end with its seeds")) {
+            let outcome = runner::run(&scenario, &RunOptions::of_seed(seed));
+            let report =
+                outcome.unwrap_or_else(|error| panic!("{name}, seed {seed}: {about}\n{error}")).report;
+            assert_eq!(report.verdict, Verdict::Pass, "{name}, seed {seed}: {about}\n{:?}", report.why);
+        }
     }
-}
-
-#[test]
-fn every_file_has_its_story() {
-    let told: SortedSet<String> = told().into_iter().map(|fault| fault.file).collect();
-    let files =
-        std::fs::read_dir(folder()).unwrap().map(|file| file.unwrap().file_name().into_string().unwrap());
-    let files: SortedSet<String> = files.filter(|name| name.ends_with(".json")).collect();
-    assert_eq!(told, files);
 }
