@@ -180,7 +180,7 @@ fn the_table_of_labs_is_complete() {
 
 #[test]
 fn the_commands_are_all_named() {
-    let named: BTreeSet<String> = mentions(&read("docs/scenarios.md"))
+    let named: BTreeSet<String> = mentions(&read("docs/kafka.md"))
         .into_iter()
         .flatten()
         .filter(|m| m.starts_with("kafka-") && !m.contains(['*', ' ']))
