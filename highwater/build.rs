@@ -1,7 +1,8 @@
 //! Computes the build identity: a hash of the sources of the program, as `HIGHWATER_BUILD`.
 //!
-//! It needs no git, and does not depend on the profile, the target or the place of the checkout. Only the crates at the top
-//! (the command line and the simulator of the page) run this script, so a change rebuilds nothing else.
+//! The hash needs no git and does not depend on the profile, the target or the location of the checkout. Only
+//! the top-level crates (the command line and the page's simulator) run this script, so a change rebuilds
+//! nothing else.
 
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
@@ -22,13 +23,13 @@ const CRATES: [&str; 13] = [
     "sim",
     "crates/wire",
 ];
-/// Files with other extensions, such as the backups of editors, are no sources.
+/// Files with other extensions, such as editor backups, are ignored.
 const EXTENSIONS: [&str; 4] = ["rs", "txt", "toml", "lock"];
 
 fn main() -> io::Result<()> {
-    let package = PathBuf::from(env::var_os("CARGO_MANIFEST_DIR").expect("cargo sets it"));
+    let package = PathBuf::from(env::var_os("CARGO_MANIFEST_DIR").expect("Cargo sets CARGO_MANIFEST_DIR for build scripts"));
     let root =
-        package.ancestors().find(|dir| dir.join("broker-core").is_dir()).expect("it is in the workspace");
+        package.ancestors().find(|dir| dir.join("broker-core").is_dir()).expect("the package is inside the workspace");
     let of_crates = CRATES.iter().flat_map(|name| [format!("{name}/Cargo.toml"), format!("{name}/src")]);
     let mut files = Vec::new();
     for name in of_crates.chain(["Cargo.toml".to_owned(), "Cargo.lock".to_owned()]) {

@@ -1,22 +1,23 @@
-//! How often a broker allocates for a request, by the number of records or partitions in it: `cargo bench -p
-//! highwater-broker-core --bench allocations`. Nothing here is timed; `tests/allocations.rs` fails if a record costs one.
+//! Counts a broker's allocations per request, by number of records or partitions: `cargo bench -p
+//! highwater-broker-core --bench allocations`. Nothing is timed. `tests/allocations.rs` fails if there is an
+//! allocation per record.
 //!
-//! Everything that `Node::handle` allocates counts, all events included. The median of five requests is shown, so that
-//! what grows by doubling now and then is left out; what an answer needs is in it.
+//! Every allocation in `Node::handle` counts, including events. The output is the median of five requests,
+//! which excludes occasional growth by doubling but includes allocations for the response.
 
 extern crate alloc;
 
 #[path = "../tests/counted/mod.rs"]
 mod counted;
 
-// What the lab of the node's tests knows as its own crate.
+// The node's test harness imports these from its crate root.
 use broker_core::{config, event, io, node, raft, testing};
 use counted::{Cluster, KINDS, OffsetsWay, PARTITIONS, Spent, Way};
 
 const RECORDS: [i32; 3] = [1, 100, 10_000];
 const OFFSETS: [i32; 3] = [1, 100, PARTITIONS];
 
-/// A request of so many partitions, and what it costs.
+/// Counts the allocations of a request with the given number of partitions.
 type Count = fn(&mut Cluster, i32) -> OffsetsWay;
 
 fn main() {
@@ -53,7 +54,8 @@ fn heading(what: &str, sizes: [i32; 3], one: &str) {
     println!("{what:<46} {a:>7} {b:>7} {c:>7}  each further {one}   KiB");
 }
 
-/// Allocations by size, what each further record or partition adds to them, and the bytes of the last.
+/// Prints the allocations for each size, the increase per record or partition, and the bytes for the largest
+/// size.
 fn row(what: &str, sizes: [i32; 3], spent: [Spent; 3]) {
     let [a, b, c] = spent.map(|spent| spent.count);
     let slope = (c as f64 - b as f64) / f64::from(sizes[2] - sizes[1]);

@@ -1,8 +1,10 @@
-//! What compaction costs: logs of growing size, cleaned until nothing is dirty. Time must grow with the size and not
-//! faster, no step may take longer than 50 ms, and a smaller dedupe buffer costs passes and no memory.
+//! Measures compaction on logs of growing size, each cleaned until nothing is dirty. Time must grow linearly
+//! with size, no step may take longer than 50 ms, and a smaller dedupe buffer must cost extra passes but no
+//! extra memory.
 //!
-//! `cargo bench -p highwater-broker-core --bench cleaner`; sizes in MiB may follow `--`. Time is processor time, the best
-//! of three; memory is what the process takes beyond the log itself, which `many` keeps whole, at its peak.
+//! Run with `cargo bench -p highwater-broker-core --bench cleaner`; sizes in MiB may follow `--`. Time is CPU
+//! time, best of three. Memory is the peak usage of the process minus the log itself, all of which `many`
+//! retains.
 
 use std::time::Duration;
 
@@ -23,17 +25,17 @@ const LIMIT: Duration = Duration::from_millis(50);
 const BUFFER: u64 = 128 * MIB;
 const TIMES: usize = 3;
 
-/// What lies in a log.
+/// Key distribution of a log.
 #[derive(Clone, Copy, Debug)]
 enum Records {
-    /// 1,000 bytes under a key of about 15,000: nearly all goes. The log refers to the same bytes again and again, as
-    /// replicas refer to shared chunks.
+    /// Values of 1,000 bytes and about 15,000 distinct keys, so nearly all records are removed. The log
+    /// reuses the same bytes repeatedly, in the way that replicas share chunks.
     Few,
-    /// 80 bytes under a key of their own: all stays.
+    /// Values of 80 bytes with unique keys, so all records are retained.
     Many,
 }
 
-/// Makes the batches of a log.
+/// Generates the batches of a log.
 struct Source {
     records: Records,
     made: Vec<Rope>,
@@ -61,7 +63,7 @@ impl Source {
             self.next = drawn;
             builder.append(NOW.wall_ms, Some(key.as_bytes()), Some(&value), &[]);
         }
-        Rope::from(builder.finish(&StdCodecs, &BatchOptions::default()).expect("it fits"))
+        Rope::from(builder.finish(&StdCodecs, &BatchOptions::default()).expect("the batch is within the size limit"))
     }
 
     fn take(&mut self, at: usize) -> Rope {
@@ -74,9 +76,9 @@ impl Source {
 
 fn filled(bytes: u64, source: &mut Source, disk: &mut MemDisk) -> Log {
     let config = LogConfig { compact: true, delete: false, segment_bytes: 16 << 20, ..LogConfig::default() };
-    disk.mkdir("data").expect("a directory");
+    disk.mkdir("data").expect("the disk has no faults");
     let (mut log, _) =
-        Log::open("data/t-0", config, LoadState::NEW, NOW, disk, &StdCodecs).expect("a new log");
+        Log::open("data/t-0", config, LoadState::NEW, NOW, disk, &StdCodecs).expect("a new log opens on a disk without faults");
     let terms = AppendTerms {
         leader_epoch: 0,
         origin: Origin::Coordinator,
@@ -85,7 +87,7 @@ fn filled(bytes: u64, source: &mut Source, disk: &mut MemDisk) -> Log {
     };
     let mut at = 0;
     while log.size_bytes() < bytes {
-        log.append_on_terms(NOW, disk, &StdCodecs, &source.take(at), &terms).expect("room");
+        log.append_on_terms(NOW, disk, &StdCodecs, &source.take(at), &terms).expect("the disk has no capacity limit");
         at += 1;
     }
     let end = log.log_end_offset();
@@ -93,14 +95,12 @@ fn filled(bytes: u64, source: &mut Source, disk: &mut MemDisk) -> Log {
     log
 }
 
-/// What cleaning took.
 #[derive(Clone, Copy, Debug, Default)]
 struct Taken {
     passes: usize,
     time: Duration,
-    /// The longest step.
     longest: Duration,
-    /// The peak of memory, less what the log took before.
+    /// Peak memory minus the memory that the log used before cleaning.
     memory: u64,
 }
 
@@ -109,12 +109,12 @@ fn clean(log: &mut Log, disk: &mut MemDisk, terms: CleaningTerms) -> Taken {
     let before = forget_peak();
     let mut taken = Taken::default();
     let begun = processor_time();
-    while let Some(dirt) = log.dirtiness(NOW.wall_ms, disk).expect("no error") {
+    while let Some(dirt) = log.dirtiness(NOW.wall_ms, disk).expect("the disk has no faults") {
         taken.passes += 1;
         let mut step_begun = processor_time();
         log.begin_cleaning(NOW.wall_ms, &dirt, terms);
         loop {
-            let step = log.clean_step(NOW, disk, &StdCodecs).expect("no error");
+            let step = log.clean_step(NOW, disk, &StdCodecs).expect("the disk has no faults");
             let now = processor_time();
             taken.longest = taken.longest.max(now - step_begun);
             match step {
@@ -125,9 +125,9 @@ fn clean(log: &mut Log, disk: &mut MemDisk, terms: CleaningTerms) -> Taken {
                     }
                 }
                 CleaningStep::Done(_) => {
-                    // What was replaced goes after file.delete.delay.ms.
+                    // Replaced segments are removed after file.delete.delay.ms.
                     let later = Now { mono: Instant(61_000_000_000), ..NOW };
-                    log.on_timer(later, disk).expect("no error");
+                    log.on_timer(later, disk).expect("the disk has no faults");
                     disk.collect();
                     break;
                 }
@@ -141,26 +141,26 @@ fn clean(log: &mut Log, disk: &mut MemDisk, terms: CleaningTerms) -> Taken {
     taken
 }
 
-/// How long this process has computed: other work on the machine does not count.
+/// Returns the CPU time of this process, which excludes other load on the machine.
 fn processor_time() -> Duration {
     cpu_time::ProcessTime::now().as_duration()
 }
 
-/// A line of what the system says of this process, in KiB; 0 where it says nothing.
+/// Returns a field of `/proc/self/status` in KiB, or 0 if it is unavailable.
 fn status(line: &str) -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let line = status.lines().find_map(|l| l.strip_prefix(line));
     line.and_then(|l| l.trim().trim_end_matches(" kB").parse().ok()).unwrap_or(0)
 }
 
-/// The peak of memory is what there is now, in KiB.
+/// Resets the peak memory counter and returns the current usage in KiB.
 fn forget_peak() -> u64 {
-    // Where the system does not know this, the peak is that of all runs so far.
+    // If the system does not support this, the peak covers all runs so far.
     let _ = std::fs::write("/proc/self/clear_refs", "5");
     status("VmRSS:")
 }
 
-/// The best of some runs, each over a log of its own.
+/// Returns the best of several runs, each on a new log.
 fn measure(records: Records, mib: u64, dedupe_bytes: u64) -> Taken {
     let mut best = Taken { time: Duration::MAX, longest: Duration::MAX, ..Taken::default() };
     for _ in 0..TIMES {

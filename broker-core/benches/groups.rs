@@ -1,4 +1,4 @@
-//! What the assignors take for 200 members who share 1,000 partitions: `cargo bench -p highwater-broker-core --bench
+//! Times the assignors with 200 members and 1,000 partitions: `cargo bench -p highwater-broker-core --bench
 //! groups`. No step of a rebalance may take longer than 50 ms.
 #![expect(clippy::disallowed_types, clippy::disallowed_methods, reason = "a benchmark reads the real clock")]
 
@@ -27,7 +27,7 @@ fn main() {
     }
 }
 
-/// The worst of some runs.
+/// Reports the slowest of several runs.
 fn measure(words: &str, what: &str, run: impl Fn() -> Targets) -> Targets {
     let mut worst = Duration::ZERO;
     for _ in 0..20 {

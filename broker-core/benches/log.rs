@@ -1,4 +1,4 @@
-//! What a log costs: appending as leader and follower, reading at the tail and far behind it, recovery.
+//! Benchmarks of the log: appends as leader and follower, reads at the tail and far behind it, and recovery.
 #![expect(clippy::disallowed_types, clippy::disallowed_methods, reason = "a benchmark reads the real clock")]
 
 use std::hint::black_box;
@@ -31,7 +31,7 @@ fn now() -> Now {
     Now { wall_ms: 1_000, ..Now::default() }
 }
 
-/// Prints the time of one of so many.
+/// Prints the average time of `count` operations.
 fn report(what: &str, count: u32, start: Instant) {
     println!("{what:<44} {:>8} ns", start.elapsed().as_nanos() / u128::from(count));
 }

@@ -1,7 +1,7 @@
-//! What a mechanism of the node may use while it handles an input.
+//! The context that a node's components use while handling an input.
 //!
-//! A [`Ctx`] is built by the node for each call of `handle` and passed down by `&mut`; nothing keeps it. It holds the
-//! only ways out of the core: files, codecs, outputs, connections, and the node's own stream of chance.
+//! The node builds a [`Ctx`] for each call of `handle` and passes it down by `&mut`; it is never stored. It
+//! holds the core's only interfaces to the outside: files, codecs, outputs, connections and the node's RNG.
 
 use wire::Codecs;
 use wire::drive::Now;
@@ -13,31 +13,28 @@ use crate::event::Event;
 use crate::io::Outputs;
 use crate::net::Net;
 
-/// The stream of chance of one incarnation of a node.
+/// Seeded RNG of one incarnation of a node.
 pub type Rng = rand_chacha::ChaCha8Rng;
 
-/// What a mechanism of the node may use while it handles an input.
+/// Resources available to a node's components while they handle an input.
 pub struct Ctx<'a> {
-    /// The time of the input.
+    /// Time of the input being handled.
     pub now: Now,
-    /// The node's files.
     pub disk: &'a mut dyn Disk,
     /// CRC-32C and compression.
     pub codecs: &'a dyn Codecs,
-    /// What the driver shall do, in order.
+    /// Actions for the driver to perform, in order.
     pub out: &'a mut Outputs,
-    /// The connections.
     pub net: &'a mut Net,
-    /// The stream of chance of this incarnation.
     pub rng: &'a mut Rng,
     /// The static configuration.
     pub config: &'a NodeConfig,
-    /// Where groups and transactional ids belong.
+    /// Maps groups and transactional ids to partitions of the coordinator topics.
     pub coordinators: CoordinatorTopics,
 }
 
 impl Ctx<'_> {
-    /// Reports a fact, if anybody listens.
+    /// Emits an event. `make` is called only if events are enabled.
     #[inline]
     pub fn event(&mut self, make: impl FnOnce() -> Event) {
         self.out.event(make);

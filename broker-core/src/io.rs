@@ -1,14 +1,17 @@
-//! What goes into a node and what comes out: the contract between the core and its driver.
+//! Inputs and outputs of a node: the contract between the core and its driver.
 //!
-//! The loop of a driver, for one node:
+//! A driver runs this loop for each node:
 //!
-//! 1. `Node::open` reads what the disk holds.
-//! 2. Take the next input: a connection's news, a frame, a finished sync, or a timer when `node.deadline()` is due.
-//! 3. `node.handle(now, input, disk, &mut outputs)`. It is total: bad bytes become an answer or a closed connection.
-//! 4. Carry out the outputs in their order.
+//! 1. Call `Node::open`, which loads the state on disk.
+//! 2. Take the next input: a connection event, a frame, a completed sync, or a timer when `node.deadline()`
+//!    is due.
+//! 3. Call `node.handle(now, input, disk, &mut outputs)`. It never fails: malformed bytes result in an error
+//!    response or a closed connection.
+//! 4. Execute the outputs in order.
 //! 5. Go to 2, until [`Output::Halt`] or [`Output::Stopped`].
 //!
-//! The same for a cluster of one node, with a disk in memory and a network that is a queue, until it serves:
+//! This example drives a single-node cluster until it is running, with an in-memory disk and a queue as the
+//! network:
 //!
 //! ```
 //! use std::collections::{BTreeMap, VecDeque};
@@ -19,7 +22,7 @@
 //! use broker_core::node::{NewCluster, Node, NodeState};
 //! use broker_core::testing::MemDisk;
 //! use codecs::StdCodecs;
-//! use wire::drive::{ConnError, Now};
+//! use wire::sans_io::{ConnError, Now};
 //!
 //! let settings = [
 //!     ("process.roles", "broker,controller"),
@@ -39,7 +42,7 @@
 //! while node.state() != NodeState::Running {
 //!     inputs.extend(disk.take_synced().into_iter().map(|(ticket, result)| Input::Synced { ticket, result }));
 //!     let input = inputs.pop_front().unwrap_or_else(|| {
-//!         let due = node.deadline().expect("a node that runs has a timer");
+//!         let due = node.deadline().expect("a running node has a deadline");
 //!         now.mono = now.mono.max(due);
 //!         Input::Timer
 //!     });
@@ -54,13 +57,13 @@
 //!                 inputs.push_back(Input::Connected { conn });
 //!             }
 //!             Output::Send { conn, frame } => {
-//!                 let frame = frame.slice(4, frame.len() - 4); // without its size
+//!                 let frame = frame.slice(4, frame.len() - 4); // strip the size prefix
 //!                 inputs.push_back(Input::Frame { conn: other_end[&conn], frame });
 //!             }
 //!             Output::Close { conn, .. } => {
-//!                 inputs.push_back(Input::Closed { conn: other_end[&conn], why: ConnError::Closed });
+//!                 inputs.push_back(Input::Closed { conn: other_end[&conn], reason: ConnError::Closed });
 //!             }
-//!             Output::Halt { why } => return Err(why.into()),
+//!             Output::Halt { reason } => return Err(reason.into()),
 //!             Output::Event(_) | Output::Pause { .. } | Output::Resume { .. } | Output::Stopped => {}
 //!         }
 //!     }
@@ -75,125 +78,115 @@ use wire::drive::{ConnError, ConnId, Endpoint};
 use crate::disk::{DiskError, Ticket};
 use crate::event::Event;
 
-/// Which listener a connection came in on.
+/// The listener that accepted a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Listener {
-    /// The broker listener that other brokers use (`inter.broker.listener.name`), and clients as well.
+    /// The inter-broker listener (`inter.broker.listener.name`). Clients may use it too.
     Broker,
-    /// A further broker listener, by its place in `listeners`: who comes in by it is told the endpoints of its name.
+    /// An additional broker listener, by its index in `listeners`. Its clients receive the endpoints
+    /// advertised under the same listener name.
     Client(u8),
-    /// The controller listener: voters, observers, and brokers' requests to the active controller.
+    /// The controller listener, used by voters, observers, and brokers that send requests to the active
+    /// controller.
     Controller,
 }
 
-/// What happens to a node.
+/// An input to a node.
 #[derive(Clone, Debug)]
 pub enum Input {
-    /// Somebody connected.
+    /// An inbound connection was accepted.
     Accepted {
-        /// The new connection.
         conn: ConnId,
-        /// Where it came in.
         listener: Listener,
         /// The peer's address as Kafka prints it, without the slash: `10.0.0.7`.
         peer: String,
     },
-    /// A connection that the node asked for stands.
+    /// An outbound connection was established.
     Connected {
-        /// The id that the `Connect` output carried.
+        /// The id from the `Connect` output.
         conn: ConnId,
     },
-    /// A connection that the node asked for could not be made. The id is dead.
+    /// An outbound connection attempt failed. The id is no longer valid.
     ConnectFailed {
-        /// The id that the `Connect` output carried.
+        /// The id from the `Connect` output.
         conn: ConnId,
-        /// Why.
         why: ConnError,
     },
-    /// One whole frame, without its four bytes of size.
+    /// A complete frame, without its 4-byte size prefix.
     Frame {
-        /// Its connection.
         conn: ConnId,
-        /// The payload.
         frame: Rope,
     },
-    /// A peer announced a frame larger than `Node::frame_limit`; nothing of it was read.
+    /// A peer announced a frame larger than `Node::frame_limit`. The frame was not read.
     Oversized {
-        /// Its connection.
         conn: ConnId,
-        /// The announced size in bytes; negative sizes come as they stand.
+        /// The announced size in bytes. Negative sizes are passed through unchanged.
         announced: i32,
     },
-    /// News of a jam: what was sent on a connection did not fit the buffers below. Comes first when it begins, with what
-    /// is left, then as it drains; the jam has ended when nothing is left. A connection without such news has none.
+    /// Backpressure: data sent on a connection did not fit into the socket buffers. Reported when the backlog
+    /// first appears and again as it drains, until `bytes_left` is 0. A connection without this input has no
+    /// backlog.
     Sent {
-        /// Its connection.
         conn: ConnId,
-        /// Bytes still waiting in the driver; the node stops taking requests from a connection whose answers jam.
+        /// Bytes still queued in the driver. The node stops taking requests from a connection whose responses
+        /// back up.
         bytes_left: usize,
     },
-    /// A connection is gone. The id is dead.
+    /// A connection was closed. The id is no longer valid.
     Closed {
-        /// The connection.
         conn: ConnId,
-        /// Why.
         why: ConnError,
     },
-    /// A sync or replace ended.
+    /// A sync or replace completed.
     Synced {
-        /// The ticket that the disk gave.
+        /// The ticket returned by the disk.
         ticket: Ticket,
-        /// Whether it is durable now. A failure is final: the log directory goes offline.
+        /// `Ok` if the data is durable. A failure is permanent and takes the log directory offline.
         result: Result<(), DiskError>,
     },
     /// `Node::deadline` is due.
     Timer,
-    /// SIGTERM: leave in an orderly way (controlled shutdown), then say [`Output::Stopped`].
+    /// SIGTERM: perform a controlled shutdown, then emit [`Output::Stopped`].
     Shutdown,
 }
 
-/// What a node wants done.
+/// An action that the driver performs for a node.
 #[derive(Clone, Debug)]
 pub enum Output {
-    /// Make a connection.
+    /// Open a connection.
     Connect {
-        /// Its id, taken from the driver's counter in [`Outputs`].
+        /// Id of the new connection, taken from the driver's counter in [`Outputs`].
         conn: ConnId,
-        /// Where to.
         to: Endpoint,
     },
     /// Send a frame, size prefix included.
     Send {
-        /// On this connection.
         conn: ConnId,
         /// Prefix and payload.
         frame: Rope,
     },
     /// Stop delivering frames of this connection.
     Pause {
-        /// The connection.
         conn: ConnId,
     },
     /// Deliver frames of this connection again.
     Resume {
-        /// The connection.
         conn: ConnId,
     },
-    /// Close a connection after what was sent. The id is dead for the node at once.
+    /// Close a connection after flushing the frames already sent. The node stops using the id immediately.
     Close {
-        /// The connection.
         conn: ConnId,
-        /// In words, for people.
+        /// Human-readable reason.
         why: String,
     },
-    /// Something that matters happened.
     Event(Event),
-    /// The node stops itself as Kafka's fault handlers do (for example: its last log directory failed).
+    /// The node halts on a fatal error, as Kafka's fault handlers do, for example when its last log directory
+    /// fails.
     Halt {
-        /// In words, for people.
+        /// Human-readable reason.
         why: String,
     },
-    /// A shutdown that was asked for has ended; the process may exit.
+    /// A requested shutdown has completed, and the process may exit.
     Stopped,
 }
 

@@ -1,8 +1,8 @@
 //! One Kafka node as a state machine: log, replication, KRaft quorum, controller.
 //!
-//! The core cannot reach the world: it is `no_std`, owns no clock, thread, socket, file or randomness. A driver hands
-//! it inputs with the time at which they happen and carries out its outputs in order (see [`io`]); files are behind
-//! [`disk::Disk`]. The same code runs in the simulator and behind real sockets.
+//! The core performs no I/O: it is `no_std` and has no clock, threads, sockets, files or entropy source. A
+//! driver passes it timestamped inputs and executes its outputs in order (see [`io`]). Files are accessed
+//! through [`disk::Disk`]. The same code runs in the simulator and behind real sockets.
 #![no_std]
 extern crate alloc;
 
@@ -25,7 +25,7 @@ pub mod quota;
 pub mod raft;
 pub mod replica;
 
-/// What tests of this and other crates need: not part of a node.
+/// Test helpers for this crate and others. Not used by a node.
 pub mod testing {
     pub use crate::disk::mem::{Fault, MemDisk, Op, Unsynced};
 }

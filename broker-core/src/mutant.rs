@@ -1,9 +1,10 @@
-//! Mutants of a node: bugs that Kafka had, and slips that anybody could make, each behind a switch at the very place
-//! where it was.
+//! Node mutants: historical Kafka bugs and plausible programming mistakes, each behind a switch at the point
+//! in the code where it would occur.
 //!
-//! They prove that checkers fire: each is found by blind exploration (`docs/mutants.md` says by which checker). A node has
-//! the set in [`NodeConfig::mutants`](crate::config::NodeConfig::mutants) and whoever needs it in its own settings; a
-//! build without the feature `mutants` has none of this code.
+//! Mutants prove that the checkers fire: random exploration finds them, and `docs/mutants.md` lists the
+//! checker for each. The enabled set is in [`NodeConfig::mutants`](crate::config::NodeConfig::mutants) and is
+//! copied into the settings of the components that need it. Builds without the `mutants` feature contain none
+//! of this code.
 
 wire::mutants! {
     /// A bug that can be switched on.
@@ -13,114 +14,114 @@ wire::mutants! {
 
     // --- replication
 
-    /// A follower cuts its log at its own high watermark, which lags one fetch behind, and not where its epochs part from
-    /// the leader's: acknowledged records go when both replicas restart, and logs diverge.
+    /// A follower truncates to its own high watermark, which lags by one fetch, instead of to the point of divergence.
+    /// Acknowledged records are lost when both replicas restart, and logs diverge.
     TruncateToHighWatermark = "truncate-to-high-watermark", "KIP-101, Kafka up to 0.10.2";
-    /// The answer to a follower says where an epoch ends and not which one: after two elections in short order, a follower
-    /// with records of an epoch that the leader never had keeps them.
+    /// The leader returns an epoch's end offset without the epoch. After two elections in quick succession, a follower
+    /// keeps records from an epoch that the leader never had.
     EpochEndWithoutEpoch = "epoch-end-without-epoch", "KIP-279, Kafka 0.11 to 1.1";
-    /// Nobody compares the leader epoch that a request bears: a fetch that was long on its way counts for a leadership in
-    /// which its sender has another log.
+    /// The leader epoch in requests is not validated, so a delayed fetch counts in a later epoch, in which
+    /// the follower's log is different.
     StaleFetchAccepted = "stale-fetch-accepted", "KIP-320, Kafka up to 2.0";
-    /// A follower whose log parts from the leader's is told so, and its position counts all the same: the high watermark
-    /// passes what it does not have.
+    /// The leader reports a diverging epoch to a follower but still counts its fetch offset, so the high watermark
+    /// advances past records that the follower lacks.
     DivergingFetchCounts = "diverging-fetch-counts", "KAFKA-13141, Kafka 2.7.0, 2.7.1 and 2.8.0";
-    /// A follower joins the ISR at the leader's high watermark, which lags in a new leadership: it lacks records that were
+    /// A follower joins the ISR on reaching the high watermark, which lags on a new leader, so it lacks records that were
     /// committed before.
     JoinsBelowEpochStart = "joins-below-epoch-start", "KAFKA-7128, Kafka up to 2.0.0";
-    /// Whoever leaves the ISR does not hold the high watermark back from the moment on at which the leader asks for it: the
-    /// controller may still elect him.
+    /// The leader advances the high watermark before the controller has committed an ISR shrink, so the
+    /// removed replica can still be elected.
     ShrinkBeforeCommitted = "shrink-before-committed", "KIP-497 (the maximal ISR), a slip";
-    /// A broker that is fenced, on its way out, or another incarnation than the one that fetched, joins the ISR.
+    /// A broker joins the ISR although it is fenced, is shutting down, or has restarted since its fetch.
     StaleReplicaJoins = "stale-replica-joins", "KIP-841 and KIP-903, Kafka up to 3.4";
-    /// The high watermark of a leader is its own log end: consumers read what no follower has.
+    /// The leader uses its log end offset as the high watermark, so consumers read unreplicated records.
     HighWatermarkIsLogEnd = "high-watermark-is-log-end", "a slip";
-    /// The high watermark is what more than half of the replicas have, as in Raft: a replica outside of the ISR counts, and
+    /// The high watermark follows a majority of the replicas, as in Raft. A replica outside of the ISR may count while
     /// one inside does not.
     HighWatermarkByMajority = "high-watermark-by-majority", "a slip";
-    /// Acks=all is answered as soon as the leader has appended.
+    /// A write with acks=all is acknowledged as soon as the leader has appended it.
     AckBeforeReplication = "ack-before-replication", "a slip";
-    /// Acks=all is answered, and the high watermark moves, with fewer members in the ISR than `min.insync.replicas`.
-    MinIsrIgnored = "min-isr-ignored", "KAFKA-15583, Kafka up to 3.6, as far as the high watermark is concerned";
-    /// Consumers read up to the log end.
+    /// Writes with acks=all succeed, and the high watermark advances, while the ISR is below `min.insync.replicas`.
+    MinIsrIgnored = "min-isr-ignored", "KAFKA-15583, Kafka up to 3.6 (for the high watermark)";
+    /// Consumers read up to the log end offset instead of the high watermark.
     FetchAboveHighWatermark = "fetch-above-high-watermark", "a slip";
 
-    /// A new leader tells where its log ends for consumers before its high watermark has reached the start of its epoch:
-    /// the end goes back.
+    /// A new leader reports the latest offset to consumers before its high watermark has reached the start of its epoch,
+    /// so that offset moves backwards.
     EndOffsetBelowEpochStart = "end-offset-below-epoch-start", "KIP-207, Kafka up to 2.1";
 
-    // --- elections of leaders
+    // --- leader elections
 
-    /// Any replica that is alive is elected, cleanly as it is told, whether or not it is in the ISR.
+    /// Any live replica can be elected, even one outside of the ISR, and the election is reported as clean.
     LeaderNotFromIsr = "leader-not-from-isr", "a slip";
-    /// A leader is elected uncleanly although the topic does not allow it.
-    UncleanAlthoughDisabled = "unclean-although-disabled", "KIP-106, what every topic did by default up to 0.10.2";
-    /// A broker that comes back from an unclean shutdown stays in ISR and ELR: it may have lost what it had.
+    /// An unclean leader election happens although the topic disables it.
+    UncleanAlthoughDisabled = "unclean-although-disabled", "KIP-106, the default up to Kafka 0.10.2";
+    /// A broker stays in the ISR and ELR after an unclean shutdown, although it may have lost records.
     UncleanShutdownKeepsIsr = "unclean-shutdown-keeps-isr", "KIP-966, Kafka up to 3.9";
 
     // --- logs
 
-    /// Recovery leaves the last batch of a segment out.
+    /// Log recovery drops the last batch of a segment.
     RecoveryDropsLastBatch = "recovery-drops-last-batch", "a slip";
     /// The cleaner drops the last value of a key.
     CompactionDropsLastValue = "compaction-drops-last-value", "a slip";
-    /// What is known of producers is not there any more after a restart: a batch that comes again is appended again.
+    /// Producer state is lost on restart, so a retried batch is appended twice.
     ProducerStateLost = "producer-state-lost", "KAFKA-5793 and KIP-360, in another form";
-    /// Only the last batch of a producer is recognised when it comes again.
-    DuplicateWindowOfOne = "duplicate-window-of-one", "KAFKA-5494, as idempotence was before it had five";
-    /// A batch is appended whatever sequence number it bears.
+    /// Duplicates are detected only for the last batch of a producer.
+    DuplicateWindowOfOne = "duplicate-window-of-one", "KAFKA-5494, before brokers retained five batches";
+    /// A batch is appended regardless of its sequence number.
     SequenceNotChecked = "sequence-not-checked", "a slip";
 
-    /// The mark of a clean shutdown outlives the start: whatever ends the process then is taken for a clean shutdown, and
+    /// The clean-shutdown marker is not removed at startup, so a later crash is mistaken for a clean shutdown and
     /// nothing is recovered.
     CleanMarkKept = "clean-mark-kept", "KAFKA-10471, Kafka up to 2.7, where it outlived the loading of logs";
 
     // --- transactions
 
-    /// Neither the coordinator nor a log looks at the epoch of a producer: one that was fenced goes on.
+    /// Neither the coordinator nor the log checks the producer epoch, so a fenced producer can keep writing.
     ZombieNotFenced = "zombie-not-fenced", "a slip against KIP-98";
-    /// The first batch of a transaction is appended without its partition being in the transaction: nobody ends it there.
+    /// A transactional batch is appended to a partition that was not added to the transaction, so no marker follows.
     PartitionNotAdded = "partition-not-added", "KAFKA-14402 and KIP-890, Kafka up to 3.5, in another form";
-    /// One partition of several gets no marker.
+    /// One of a transaction's partitions gets no marker.
     MarkerLeftOut = "marker-left-out", "a slip";
-    /// A marker is taken whose epoch is that of the next transaction: a late one ends what it does not belong to.
+    /// A marker with the epoch of the next transaction is accepted, so a late marker ends the wrong transaction.
     LateMarkerAccepted = "late-marker-accepted", "KAFKA-19367 and KIP-1228, Kafka 4.0 and 4.1";
-    /// The end of a transaction that comes late, with the epoch of the transaction before, ends the one that is open.
+    /// A late EndTxn request with the previous transaction's epoch ends the open transaction.
     LateEndAccepted = "late-end-accepted", "KIP-890, Kafka up to 3.9, where both had one epoch";
-    /// The last stable offset lies one behind the first record of an open transaction.
+    /// The last stable offset is one past the first record of an open transaction.
     LastStableOffsetOffByOne = "last-stable-offset-off-by-one", "a slip";
-    /// Readers of committed transactions get everything up to the high watermark.
+    /// Consumers with `read_committed` read up to the high watermark instead of the last stable offset.
     ReadCommittedToHighWatermark = "read-committed-to-high-watermark", "a slip";
-    /// Aborted transactions are not told to readers of committed ones.
+    /// Aborted transactions are not reported to consumers with `read_committed`.
     AbortedTransactionNotIndexed = "aborted-transaction-not-indexed", "a slip";
-    /// The offsets of a transaction do not take their place when its marker comes.
+    /// Offsets committed in a transaction are not applied when its marker arrives.
     TransactionOffsetsDropped = "transaction-offsets-dropped", "KAFKA-17507, Kafka up to 3.9.0";
 
     // --- groups
 
-    /// A commit of offsets is answered once it is appended.
+    /// An offset commit is acknowledged as soon as it is appended, before it is replicated.
     CommitAckedUnreplicated = "commit-acked-unreplicated", "a slip";
-    /// Whoever is not in the group any more, or of an earlier generation, may commit.
+    /// Offset commits are accepted from former members and from earlier generations.
     ZombieCommitAccepted = "zombie-commit-accepted", "a slip";
-    /// What groups have committed for a topic outlives it, and is theirs in the next topic of that name.
-    OffsetsOutliveTopic = "offsets-outlive-topic", "a slip; the trouble with names of KAFKA-12257 and KIP-516";
-    /// A partition is handed out before its owner has given it up (consumer protocol).
+    /// Committed offsets survive the deletion of a topic and apply to a new topic with the same name.
+    OffsetsOutliveTopic = "offsets-outlive-topic", "a slip; topic name reuse as in KAFKA-12257 and KIP-516";
+    /// A partition is assigned before its previous owner has revoked it (consumer protocol).
     GivenBeforeRevoked = "given-before-revoked", "a slip against KIP-848";
 
     // --- the quorum
 
-    /// The epoch is persisted, and the vote is in memory alone.
+    /// A voter persists its epoch but keeps its vote only in memory.
     VoteNotPersisted = "vote-not-persisted", "a slip";
-    /// A voter votes again in an epoch in which it has voted.
+    /// A voter grants a second vote in the same epoch.
     TwoVotes = "two-votes", "a slip";
     /// A candidate whose log is shorter than the voter's gets the vote.
     VoteForShorterLog = "vote-for-shorter-log", "a slip";
-    /// A voter that hears nothing of its leader is a candidate at once, and does not ask before whether it could win.
+    /// A voter that loses contact with the leader becomes a candidate immediately, without a pre-vote.
     PreVoteLeftOut = "pre-vote-left-out", "KIP-996, Kafka up to 3.9";
-    /// Metadata is committed by one voter fewer than a majority has.
+    /// Metadata is committed with one voter fewer than a majority.
     MetadataCommittedByMinority = "metadata-committed-by-minority", "a slip";
-    /// Metadata of an earlier epoch is committed by its replicas alone (Raft, figure 8).
+    /// Metadata from an earlier epoch is committed by counting its replicas (Raft paper, figure 8).
     MetadataCommittedOfEarlierEpoch = "metadata-committed-of-earlier-epoch", "a slip";
-    /// A voter fetches on before it has flushed what it fetched, which tells the leader that it has.
+    /// A voter sends its next fetch before flushing, so the leader counts unflushed records as durable.
     VoterFetchesUnflushed = "voter-fetches-unflushed", "a slip";
 }

@@ -1,9 +1,10 @@
-//! Producer ids (KIP-98, KIP-730): InitProducerId, and the blocks of ids from which it is answered.
+//! Producer ids (KIP-98, KIP-730): InitProducerId and the blocks from which ids are allocated.
 //!
-//! A broker gets ids from the active controller a thousand at a time, as a ProducerIdsRecord, so that no two producers of
-//! a cluster ever share one. It asks when the first producer comes and again when nine tenths of a block are given away;
-//! a producer that comes while there is none is told COORDINATOR_LOAD_IN_PROGRESS and tries again. What is left of a
-//! block is lost with the process. Follows `RPCProducerIdManager`.
+//! A broker obtains blocks of 1,000 ids from the active controller, which records each in a
+//! ProducerIdsRecord, so ids are unique in the cluster. The broker requests a block for the first producer,
+//! and the next one when 90 % of a block is used. While it has no ids, producers get
+//! COORDINATOR_LOAD_IN_PROGRESS and retry. Unused ids are lost when the process exits. Follows
+//! `RPCProducerIdManager`.
 
 use wire::drive::{Instant, Nanos};
 use wire::error::ErrorCode;
@@ -16,16 +17,16 @@ use crate::ctx::Ctx;
 use crate::lifecycle::{Attempt, Next};
 use crate::net::{Call, CallOutcome, RequestToken};
 
-/// How long a request for a block may be on its way.
+/// Timeout of a block request, including retries.
 const RETRY_TIMEOUT: Nanos = Nanos::from_secs(60);
-/// How long not to ask again after the controller refused.
+/// Backoff after the controller rejected a request.
 const RETRY_BACKOFF: Nanos = Nanos::from_millis(50);
 /// The only version of AllocateProducerIds.
 const VERSION: i16 = 0;
 const NO_PRODUCER_ID: i64 = -1;
 const NO_PRODUCER_EPOCH: i16 = -1;
 
-/// Ids of which none but this broker gives any away.
+/// A range of ids reserved for this broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Block {
     first: i64,
@@ -51,7 +52,7 @@ impl Block {
         Some(id)
     }
 
-    /// Whether it is time to ask for the next one: once for each block.
+    /// Returns true, once per block, when the next block should be prefetched.
     fn is_nearly_used_up(&self) -> bool {
         self.claimed == self.size * 9 / 10
     }
@@ -62,9 +63,9 @@ impl Block {
 pub struct ProducerIds {
     current: Block,
     next: Option<Block>,
-    /// The request for the next block, while it is under way.
+    /// The pending request for the next block.
     attempt: Option<Attempt>,
-    /// The controller refused: it is not asked before.
+    /// End of the backoff after a rejected request.
     not_before: Instant,
 }
 
@@ -75,7 +76,8 @@ impl Default for ProducerIds {
 }
 
 impl ProducerIds {
-    /// InitProducerId (22) without a transactional id. `broker_epoch` is that of this broker's registration.
+    /// Handles InitProducerId (22) without a transactional id. `broker_epoch` is this broker's registration
+    /// epoch.
     pub fn handle_init_producer_id(&mut self, ctx: &mut Ctx<'_>, broker_epoch: i64, token: RequestToken) {
         let response = match self.generate(ctx, broker_epoch) {
             Ok(producer_id) => {
@@ -91,7 +93,7 @@ impl ProducerIds {
         ctx.net.respond(ctx.out, token, &response);
     }
 
-    /// An id that was never given to anyone.
+    /// Returns a producer id that has never been used.
     pub(crate) fn generate(&mut self, ctx: &mut Ctx<'_>, broker_epoch: i64) -> Result<i64, ErrorCode> {
         let id = match self.current.claim() {
             Some(id) => id,
@@ -101,7 +103,7 @@ impl ProducerIds {
                     return Err(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS);
                 };
                 self.current = block;
-                self.current.claim().expect("a block has an id")
+                self.current.claim().expect("a new block is not empty")
             }
         };
         if self.current.is_nearly_used_up() {
@@ -110,7 +112,7 @@ impl ProducerIds {
         Ok(id)
     }
 
-    /// Asks for the next block, unless it is here, asked for, or was just refused.
+    /// Requests the next block, unless it is already available, requested, or in backoff.
     fn ask(&mut self, ctx: &mut Ctx<'_>, broker_epoch: i64) {
         if self.next.is_some() || self.attempt.is_some() || self.not_before > ctx.now.mono {
             return;
@@ -127,7 +129,7 @@ impl ProducerIds {
         }
         match attempt.next(now, ctx.net, Some(RETRY_TIMEOUT)) {
             Next::Wait => {}
-            // The next producer that comes makes it ask again.
+            // The next InitProducerId triggers a new request.
             Next::Expired => self.attempt = None,
             Next::Send(peer) => {
                 let request = AllocateProducerIdsRequest { broker_id: ctx.config.node_id, broker_epoch };
@@ -138,7 +140,7 @@ impl ProducerIds {
         }
     }
 
-    /// The request for a block ended.
+    /// Handles the outcome of a block request.
     pub fn handle_outcome(&mut self, ctx: &mut Ctx<'_>, broker_epoch: i64, outcome: CallOutcome) {
         let now = ctx.now.mono;
         let Some(attempt) = &mut self.attempt else { return };
@@ -154,23 +156,23 @@ impl ProducerIds {
         let block = response.ok().filter(|r| r.error_code == ErrorCode::NONE.0).as_ref().and_then(Block::of);
         match block {
             Some(block) => self.next = Some(block),
-            // This registration is not the controller's any more, or not yet.
+            // The controller does not know this registration yet, or no longer accepts it.
             None => self.not_before = now + RETRY_BACKOFF,
         }
     }
 
-    /// When [`ProducerIds::on_timer`] has something to do.
+    /// Returns the time at which [`ProducerIds::on_timer`] must be called next.
     pub fn deadline(&self) -> Option<Instant> {
         self.attempt.as_ref().and_then(Attempt::due)
     }
 
-    /// Asks the controller again.
+    /// Retries the pending block request.
     pub fn on_timer(&mut self, ctx: &mut Ctx<'_>, broker_epoch: i64) {
         self.pursue(ctx, broker_epoch);
     }
 }
 
-/// Whether a request is one that can be answered, by whomever.
+/// Validates an InitProducerId request, with or without a transactional id.
 pub(crate) fn check(ctx: &Ctx<'_>, request: &InitProducerIdRequest<'_>) -> Result<(), ErrorCode> {
     if (request.producer_id == NO_PRODUCER_ID) != (request.producer_epoch == NO_PRODUCER_EPOCH) {
         return Err(ErrorCode::INVALID_REQUEST);

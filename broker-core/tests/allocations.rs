@@ -1,29 +1,31 @@
-//! The number of allocations for a Produce or a Fetch does not depend on the number of records, and that for a commit of
-//! offsets not on the number of partitions. They are counted by thread, with every event told; see `counted`.
+//! The number of allocations for a Produce or Fetch must not depend on the number of records, and that for an
+//! offset commit not on the number of partitions. Allocations are counted per thread with all events enabled;
+//! see `counted`.
 
 extern crate alloc;
 
 mod counted;
 
-// What the lab of the node's tests knows as its own crate.
+// The node's test harness imports these from its crate root.
 use broker_core::{config, event, io, node, raft, testing};
 use counted::{Cluster, KINDS, OffsetsWay, PARTITIONS, Spent};
 use wire::Compression;
 
-/// What growing by doubling may add from the smaller request to the larger one, which is five times, or ten times,
-/// as large: buffers in which records are compressed or decompressed, and vectors with an element for each partition.
+/// Extra allocations allowed for a request that is five or ten times as large. They come from growth by
+/// doubling in compression buffers and per-partition vectors.
 const DOUBLING: u64 = 24;
-/// What may be added in bytes where nothing is copied.
+/// Extra bytes allowed when no records are copied.
 const BYTES: u64 = 512;
 
-/// A request of so many partitions, and what it costs.
+/// Counts the allocations of a request with the given number of partitions.
 type Count = fn(&mut Cluster, i32) -> OffsetsWay;
 
 #[test]
 fn no_record_costs_an_allocation_on_its_way() {
     let mut cluster = Cluster::new();
     for kind in &KINDS {
-        // Even compressed, both are above the 1 KiB up to which a batch is kept in one piece, and needs fewer.
+        // Even compressed, both exceed 1 KiB. A smaller batch is kept in one piece and needs fewer
+        // allocations.
         let (few, many) = (cluster.batch(kind, 2_000), cluster.batch(kind, 10_000));
         let plain = kind.compression == Compression::None && kind.topic != "pressed";
         let steps = [
@@ -36,7 +38,7 @@ fn no_record_costs_an_allocation_on_its_way() {
             let more = if plain || step != "produce" { 2 } else { DOUBLING };
             let words = format!("{}, {step}: {few:?} for 2,000, {many:?} for 10,000", kind.name);
             assert!(few.count > 0 && many.count <= few.count + more, "{words}");
-            // No byte of a record is copied, but to compress or decompress it.
+            // Record bytes are copied only for compression or decompression.
             assert!(more > 2 || many.bytes <= few.bytes + BYTES, "{words}");
         }
     }
@@ -57,7 +59,7 @@ fn no_partition_of_a_commit_costs_an_allocation() {
         assert!(few.request.count > 0 && more(few.request, many.request) <= DOUBLING, "{words}");
         assert!(more(few.commit, many.commit) <= DOUBLING, "{words}");
     }
-    // What a client says beside an offset is kept: the text as it came, as it is read back, and as it stays.
+    // Offset metadata is allocated three times: when it is decoded, read back and stored.
     let few = cluster.offset_commit(PARTITIONS / 10, "from the nightly job").request;
     let many = cluster.offset_commit(PARTITIONS, "from the nightly job").request;
     let partitions = (PARTITIONS - PARTITIONS / 10) as u64;

@@ -1,9 +1,11 @@
-//! What whole runs cost: the reference failover, an idle minute, memory, and a sweep on two cores.
+//! Benchmarks of whole runs: the reference failover, an idle minute, memory use, and a sweep on two cores.
 //!
-//! Each run has a process of its own, so that its peak of memory is its own; time is processor time, the best of
-//! several, since other work on the machine does not count. A sweep's is wall time: two cores are what it is about.
+//! Each run has its own process, so that its peak memory can be measured. Times are CPU times, the best of
+//! several runs, to exclude other load on the machine. Sweeps are measured in wall time, since they are about
+//! using two cores.
 //!
-//! `cargo bench -p highwater --bench reference`; with ` -- keys` only the cases whose names contain that.
+//! Run with `cargo bench -p highwater --bench reference`; append ` -- keys` to run only the cases whose names
+//! contain `keys`.
 #![expect(
     clippy::disallowed_types,
     clippy::disallowed_methods,
@@ -29,15 +31,15 @@ const SWEPT: &str = "labs/stop-broker-1.json";
 const SWEPT_SEEDS: &str = "1..100";
 const CHAOS: &str = "chaos/everything.json";
 const CHAOS_SMALL: &str = "chaos/chaos-small.json";
-/// A minute of chaos is as long as what the seed drew: the mean of these counts.
+/// The cost of a minute of chaos depends on the seed, so the mean over these seeds is reported.
 const CHAOTIC: std::ops::RangeInclusive<u64> = 1..=8;
-/// So many seeds of a small chaos are swept, and what they take is told for ten thousand.
+/// Number of seeds in the sweep of the small chaos scenario. The result is extrapolated to ten thousand.
 const CHAOS_SEEDS: u32 = 400;
 
-/// One run.
+/// The measurements of one run.
 #[derive(Clone, Copy, Debug)]
 struct Figures {
-    /// Processor time.
+    /// CPU time.
     taken: Duration,
     virtual_seconds: f64,
     frames: u64,
@@ -71,7 +73,7 @@ fn scenarios() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios")
 }
 
-/// The most memory that this process ever held, if the system tells.
+/// Returns the peak resident memory of this process, if the system reports it.
 fn peak_mib() -> f64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
@@ -79,43 +81,43 @@ fn peak_mib() -> f64 {
     kib.map_or(f64::NAN, |kib| kib / 1024.0)
 }
 
-/// Runs a scenario here and prints what it took.
+/// Runs a scenario in this process and prints the measurements.
 fn child(seed: u64, path: &str, variant: Option<&str>) {
-    let sheet = load(&scenarios().join(path)).expect("a scenario of this repository");
-    let scenario = sheet.variant(variant).expect("one of its variants");
+    let sheet = load(&scenarios().join(path)).expect("the benchmark scenario loads");
+    let scenario = sheet.variant(variant).expect("the variant exists");
     let options = RunOptions::of_seed(seed);
     let start = cpu_time::ProcessTime::now();
-    let report = run(&scenario, &options).expect("it runs").report;
+    let report = run(&scenario, &options).expect("the scenario runs").report;
     let taken = start.elapsed();
     assert_eq!(report.verdict.word(), "pass", "{:?}", report.why);
     let (virtual_seconds, frames) = (report.virtual_seconds, report.frames);
     println!("{}", Figures { taken, virtual_seconds, frames, peak_mib: peak_mib() }.line());
 }
 
-/// One run in a process of its own.
+/// Measures one run in a child process.
 fn one(seed: u64, path: &str, variant: Option<&str>) -> Figures {
     one_in(&[], seed, path, variant)
 }
 
-/// One run in a process of its own, with these variables in its environment.
+/// Measures one run in a child process with additional environment variables.
 fn one_in(environment: &[(&str, &str)], seed: u64, path: &str, variant: Option<&str>) -> Figures {
-    let own = std::env::current_exe().expect("a process has a file");
+    let own = std::env::current_exe().expect("the path of the benchmark executable is known");
     let mut child = Command::new(own);
     child.args(["--child", &seed.to_string(), path]).args(variant).envs(environment.iter().copied());
-    let done = child.output().expect("it starts");
+    let done = child.output().expect("the child process starts");
     let out = String::from_utf8_lossy(&done.stdout);
     Figures::parse(&out).unwrap_or_else(|| panic!("{}", String::from_utf8_lossy(&done.stderr)))
 }
 
-/// The best of several runs, each in a process of its own.
+/// Returns the best of several runs, each in its own process.
 fn best(path: &str, variant: Option<&str>) -> Figures {
     (0..REPEATED)
         .map(|_| one(SEED, path, variant))
         .min_by_key(|figures| figures.taken)
-        .expect("there are several")
+        .expect("at least one run was measured")
 }
 
-/// How long a sweep takes with so many at once.
+/// Returns the wall time of a sweep with `jobs` parallel runs, in seconds.
 fn sweep(jobs: &str) -> f64 {
     let one = || {
         let start = Instant::now();
@@ -124,14 +126,14 @@ fn sweep(jobs: &str) -> f64 {
             .arg(scenarios().join(SWEPT))
             .args(["--variant", "none", "--seeds", SWEPT_SEEDS, "--jobs", jobs, "--json"])
             .output()
-            .expect("it starts");
+            .expect("the sweep starts");
         assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
         start.elapsed().as_secs_f64()
     };
     (0..REPEATED).map(|_| one()).fold(f64::MAX, f64::min)
 }
 
-/// One line: a figure, its unit, and its budget.
+/// Prints a figure with its unit and budget.
 fn print(name: &str, value: f64, unit: &str, budget: &str, held: bool) {
     let held = if held { "held" } else { "NOT HELD" };
     println!("{name:44} {value:9.2} {unit:18} {budget:28} {held}");
@@ -172,12 +174,12 @@ fn idle() {
     print("an idle minute", ms, "ms", "<= 20", ms <= 20.0);
 }
 
-/// Only if it is asked for by name: it takes minutes.
+/// Takes minutes, so it runs only when selected by name.
 fn soak() {
     let day = one(SEED, SOAK, None).peak_mib;
     print("a day of slow traffic, peak memory", day, "MiB", "<= 150", day <= 150.0);
-    // The allocator takes memory in steps of 8 MiB, and keeps for a while what was freed: it is told to give that back at
-    // once, so that the peak follows what is held.
+    // The allocator grows in steps of 8 MiB and retains freed memory for a while. Make it release that at
+    // once, so that the peak tracks live memory.
     let held = |variant| one_in(&[("MIMALLOC_PURGE_DELAY", "0")], SEED, SOAK, variant);
     let (quarter, day) = (held(Some("six-hours")), held(None));
     print("  freed memory given back at once", day.peak_mib, "MiB", "", true);
@@ -190,13 +192,13 @@ fn sweeps() {
     print("sweep on two cores", ratio, "x that of one", ">= 1.8", ratio >= 1.8);
 }
 
-/// A minute of everything, and ten thousand small ones.
+/// Measures a minute of chaos with all faults, and ten thousand small chaos runs.
 fn chaos() {
     let plain = best(FAILOVER, None).taken.as_secs_f64();
     let runs: Vec<Figures> = CHAOTIC
         .map(|seed| {
             let runs = (0..2).map(|_| one(seed, CHAOS, None));
-            runs.min_by_key(|figures| figures.taken).expect("there are two")
+            runs.min_by_key(|figures| figures.taken).expect("two runs were measured")
         })
         .collect();
     let ratios = || runs.iter().map(|figures| figures.taken.as_secs_f64() / plain);
@@ -212,7 +214,7 @@ fn chaos() {
         .arg(scenarios().join(CHAOS_SMALL))
         .args(["--seeds", &format!("1..{CHAOS_SEEDS}"), "--jobs", "2", "--json"])
         .output()
-        .expect("it starts");
+        .expect("the sweep starts");
     let minutes = start.elapsed().as_secs_f64() / 60.0 * 10_000.0 / f64::from(CHAOS_SEEDS);
     assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stdout));
     print("10,000 seeds of chaos-small on two cores", minutes, "minutes", "<= 5", minutes <= 5.0);
@@ -223,7 +225,7 @@ fn main() {
     if let [flag, seed, path, variant @ ..] = args.as_slice()
         && flag == "--child"
     {
-        return child(seed.parse().expect("a number"), path, variant.first().map(String::as_str));
+        return child(seed.parse().expect("the seed is a number"), path, variant.first().map(String::as_str));
     }
     let wanted = args.iter().find(|arg| !arg.starts_with('-')).map_or("", String::as_str);
     let cases: [(&str, fn()); 6] = [

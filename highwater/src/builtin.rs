@@ -1,10 +1,10 @@
-//! The scenarios that come with Highwater, part of the binary.
+//! The built-in scenarios, embedded in the binary.
 
 use include_dir::{Dir, include_dir};
 
 static SCENARIOS: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/../scenarios");
 
-/// The text of a scenario by its name (`kill-broker-1`), and the path that it has in the source tree.
+/// Looks up a scenario by name (`kill-broker-1`). Returns its path in the source tree and its text.
 pub fn find(name: &str) -> Option<(String, &'static str)> {
     let name = name.strip_suffix(".json").unwrap_or(name);
     all()
@@ -13,14 +13,14 @@ pub fn find(name: &str) -> Option<(String, &'static str)> {
         .map(|(folder, name, text)| (format!("scenarios/{folder}/{name}.json"), text))
 }
 
-/// The names of all, sorted.
+/// Returns the names of all built-in scenarios, sorted.
 pub fn names() -> Vec<String> {
     let mut names: Vec<String> = all().into_iter().map(|(_, name, _)| name).collect();
     names.sort();
     names
 }
 
-/// (folder, name, text) of all, sorted.
+/// Returns `(folder, name, text)` for all built-in scenarios, sorted.
 pub fn all() -> Vec<(String, String, &'static str)> {
     let mut all = Vec::new();
     for folder in SCENARIOS.dirs() {

@@ -1,4 +1,4 @@
-//! The command line through the front door: output, exit codes, records.
+//! End-to-end tests of the command line: output, exit codes and records.
 
 use std::path::Path;
 use std::process::{Command, Output};
@@ -105,9 +105,9 @@ fn a_record_replays_and_an_altered_one_is_refused() {
     assert_eq!(highwater(&["run", "stop-broker-1", "--seed", "7", "--record", path]).status.code(), Some(0));
     let replayed = highwater(&["replay", path]);
     assert_eq!(replayed.status.code(), Some(0));
-    assert!(stderr(&replayed).contains("the same digest as the record"));
+    assert!(stderr(&replayed).contains("the digest matches the record"));
     let text = std::fs::read_to_string(&file).unwrap();
-    // A byte of the scenario's text, and a digest that another build might have had.
+    // Change one byte of the scenario's text.
     std::fs::write(&file, text.replacen("Stop broker-1", "Stop broker-2", 1)).unwrap();
     let damaged = highwater(&["replay", path]);
     assert_eq!(damaged.status.code(), Some(2));
@@ -166,7 +166,7 @@ fn temp(name: &str) -> String {
     Path::new(env!("CARGO_TARGET_TMPDIR")).join(name).to_str().unwrap().to_owned()
 }
 
-/// A scenario that runs in no time: a broker that is killed.
+/// Writes a scenario that runs quickly: one broker is killed.
 fn small(name: &str, steps: &str) -> String {
     let text = format!(
         r#"{{ "title": "{name}", "cluster": {{ "brokers": 2, "controllers": 1 }},
@@ -207,7 +207,7 @@ fn lines_of_parts_merge_to_the_digest_of_the_whole() {
     assert_eq!(seeds, [1, 1, 1, 1, 2, 2, 2, 2, 3, 3, 3, 3, 4, 4, 4, 4, 5, 5, 5, 5]);
 
     let [a, b, c] = files.each_ref().map(String::as_str);
-    // A part that was run twice counts once.
+    // A shard that was run twice is counted once.
     let merged = sweep(&["--json", "--merge", c, a, b, a]);
     assert_eq!(merged.status.code(), Some(0), "{}", stderr(&merged));
     let merged: serde_json::Value = serde_json::from_slice(&merged.stdout).unwrap();
@@ -216,26 +216,26 @@ fn lines_of_parts_merge_to_the_digest_of_the_whole() {
     }
     let missing = sweep(&["--merge", a, b]);
     assert_eq!(missing.status.code(), Some(2));
-    assert!(stderr(&missing).contains("4 of 20 runs stand in none of the files, first of seed 3"));
+    assert!(stderr(&missing).contains("4 of 20 runs are missing from these files; the first is seed 3"));
     let text = std::fs::read_to_string(c).unwrap();
     std::fs::write(c, &text[..text.len() - 7]).unwrap();
     let cut = sweep(&["--merge", a, b, c]);
     assert_eq!(cut.status.code(), Some(2));
     assert!(
-        stderr(&cut).contains("part-3.jsonl:4: the line has no end: the file is cut off"),
+        stderr(&cut).contains("part-3.jsonl:4: the last line is incomplete: the file is cut off"),
         "{}",
         stderr(&cut)
     );
-    // The same run with two digests.
+    // One run appears with two different digests.
     let digest = serde_json::from_str::<serde_json::Value>(text.lines().next().unwrap()).unwrap();
     let digest = digest["digest"].as_str().unwrap().to_owned();
     std::fs::write(c, text.clone() + &text.replace(&digest, &digest.replace("b3", "b4"))).unwrap();
     assert_eq!(sweep(&["--merge", a, b, c]).status.code(), Some(5));
-    // The same, but another build had the second one.
+    // Two digests again, but the second one comes from another build.
     let other = text.replace(&digest, &digest.replace("b3", "b4")).replace("(build ", "(build 0");
     std::fs::write(c, text.clone() + &other).unwrap();
     let mixed = sweep(&["--merge", a, b, c]);
-    assert!(mixed.status.code() == Some(2) && stderr(&mixed).contains("another build"), "{}", stderr(&mixed));
+    assert!(mixed.status.code() == Some(2) && stderr(&mixed).contains("different results in two builds"), "{}", stderr(&mixed));
 }
 
 #[test]
@@ -269,7 +269,7 @@ fn a_sweep_stops_at_the_first_run_that_does_not_pass() {
 fn an_interrupted_sweep_prints_what_it_has() {
     let scenario = small("interrupted", r#"{ "wait": "10s" }"#);
     let file = temp("interrupted.jsonl");
-    // Lines of an earlier test would be taken for those of this one.
+    // Lines left by an earlier test run would be mistaken for this one's.
     let _ = std::fs::remove_file(&file);
     let child = Command::new(env!("CARGO_BIN_EXE_highwater"))
         .args(["sweep", &scenario, "--seeds", "1..1000000", "--jsonl", &file, "--jobs", "1"])
@@ -304,7 +304,7 @@ fn a_budget_ends_a_sweep() {
         "--github",
     ]);
     assert_eq!(output.status.code(), Some(7), "{}", stderr(&output));
-    assert!(stderr(&output).contains("of 2000000 runs were made: the time was up"), "{}", stderr(&output));
+    assert!(stderr(&output).contains("of 2000000 runs were made: stopped early"), "{}", stderr(&output));
     let document: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!(document["ended"], "budget");
     let runs = document["runs"].as_array().unwrap();
@@ -318,7 +318,7 @@ fn a_search_may_end_with_its_time() {
     let sweep = ["sweep", &scenario, "--seeds", "1..1000000", "--budget", "300ms", "--until-violation"];
     let output = highwater(&sweep);
     assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
-    assert!(stdout(&output).contains("the time was up (--budget)"), "{}", stdout(&output));
+    assert!(stdout(&output).contains("stopped early: the time budget (--budget) ran out"), "{}", stdout(&output));
 }
 
 #[test]
@@ -399,7 +399,7 @@ fn the_schema_and_the_list_of_scenarios() {
     assert!(list.lines().all(|l| l.chars().count() <= 80), "{list}");
 }
 
-/// The finding of a lab, as JSON, with its remedy tried; and the page, none of whose lines is too wide.
+/// Returns a lab's finding as JSON, with its remedy verified, and checks the width of the terminal report.
 fn explained(lab: &str, name: &str) -> serde_json::Value {
     let output = highwater(&["run", lab, "--seed", "7", "--verify-remedy", "--json"]);
     let document: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();

@@ -1,4 +1,4 @@
-//! The course: each exercise is solved by its own text, and not when its decisive step is left out.
+//! Tests of the course: each exercise's scenario solves the exercise, and fails without its decisive step.
 
 use std::path::{Path, PathBuf};
 
@@ -16,19 +16,20 @@ fn exercises() -> Vec<PathBuf> {
 
 fn verdict(path: &Path, text: String, seed: u64) -> (Verdict, Option<String>) {
     let sheet = scenario::parse(path, text).unwrap_or_else(|e| panic!("{e}"));
-    let sheet = sheet.variant(None).expect("the sheet as it stands");
-    let report = runner::run(&sheet, &RunOptions::of_seed(seed)).expect("it runs").report;
+    let sheet = sheet.variant(None).expect("the base variant is valid");
+    let report = runner::run(&sheet, &RunOptions::of_seed(seed)).expect("the scenario runs").report;
     (report.verdict, report.why)
 }
 
-/// `highwater grade` finds an exercise solved by its own text, and not without its decisive step.
+/// Checks that `highwater grade` accepts the exercise's own scenario and rejects it without the decisive
+/// step.
 fn marks_alike(name: &str, sheet: &scenario::Sheet, without: String) {
-    let exercise = sheet.variant(None).expect("the sheet as it stands");
-    let own = shell::grade(&exercise, &exercise, 1).expect("it is marked");
+    let exercise = sheet.variant(None).expect("the base variant is valid");
+    let own = shell::grade(&exercise, &exercise, 1).expect("the session can be graded");
     assert!(own.is_solved(), "{name}: {own:#?}");
     let without = scenario::parse(Path::new("without.json"), without).unwrap_or_else(|e| panic!("{e}"));
-    let without = without.variant(None).expect("the sheet as it stands");
-    let marked = shell::grade(&exercise, &without, 1).expect("it is marked");
+    let without = without.variant(None).expect("the base variant is valid");
+    let marked = shell::grade(&exercise, &without, 1).expect("the session can be graded");
     assert!(!marked.is_solved(), "{name} without its decisive step: {marked:#?}");
 }
 
@@ -52,7 +53,7 @@ fn the_decisive_step_decides() {
     }
 }
 
-/// The pages, in the order of the exercises.
+/// Returns the course pages in exercise order.
 fn pages() -> Vec<String> {
     let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/course");
     let mut paths: Vec<PathBuf> =
@@ -68,7 +69,7 @@ fn named(name: &str) -> scenario::Sheet {
     scenario::load(path).unwrap_or_else(|e| panic!("{e}"))
 }
 
-/// What a page says to type, and the scenario for it.
+/// Returns the commands that a page asks the reader to type, and the scenario for them.
 fn typed(page: &str) -> Option<(&str, &str)> {
     let (_, rest) = page.split_once("start `highwater shell ")?;
     let (name, rest) = rest.split_once(" --seed 1`")?;
@@ -83,13 +84,13 @@ fn what_the_pages_say_to_type_solves_their_exercises() {
     assert_eq!(all.len(), 11, "all but the last, which measures");
     for (name, lines) in all {
         let sheet = named(name);
-        let exercise = sheet.variant(None).expect("the sheet as it stands");
+        let exercise = sheet.variant(None).expect("the base variant is valid");
         let mut shell = shell::Shell::new(Some(sheet.document(None, &[]).expect("a document")), 1);
         let reply = shell.line(lines.trim_end());
         let (_, text) = reply.files.into_iter().next().unwrap_or_else(|| panic!("{name}: {}", reply.text));
         let session =
             scenario::parse(Path::new("my.json"), text.clone()).unwrap_or_else(|e| panic!("{name}: {e}"));
-        let session = session.variant(None).expect("the session as it stands");
+        let session = session.variant(None).expect("the saved session is valid");
         let grade = shell::grade(&exercise, &session, 1).unwrap_or_else(|why| panic!("{name}: {why}"));
         assert!(grade.is_solved(), "{name}: {grade:#?}\n{}", reply.text);
         let (told, why) = verdict(Path::new("my.json"), text, 1);

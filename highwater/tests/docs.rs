@@ -1,5 +1,5 @@
-//! What the documents say is so: paths and names exist, the labs are all there, the example runs, the excerpt is what is
-//! printed, and every page is found from README.md.
+//! Checks the documentation against the code: paths and names exist, all labs are listed, the example runs,
+//! the excerpt matches the real output, and README.md links to every page.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -22,21 +22,21 @@ fn regex(text: &str) -> Regex {
     Regex::new(text).expect("a valid expression")
 }
 
-/// Every page for users, README.md first.
+/// Returns all user documentation pages, README.md first.
 fn pages() -> Vec<String> {
     let docs = std::fs::read_dir(root().join("docs")).expect("the pages");
     let names = docs.map(|e| e.expect("an entry").file_name().to_string_lossy().into_owned());
     let mut pages: Vec<String> =
         names.filter(|name| name.ends_with(".md")).map(|name| format!("docs/{name}")).collect();
     pages.push("docs/course/README.md".to_owned());
-    // The course has a folder, and a page of its own that leads to the exercises.
+    // The course is a directory with its own index page.
     pages.iter_mut().filter(|page| *page == "docs/course").for_each(|page| page.push_str("/README.md"));
     pages.sort();
     pages.insert(0, "README.md".to_owned());
     pages
 }
 
-/// What stands in backticks, and where links lead, in prose (fenced blocks are left out), a paragraph or bullet each.
+/// Returns the code spans and link targets of each paragraph or bullet, ignoring fenced blocks.
 fn mentions(text: &str) -> Vec<Vec<String>> {
     let code = regex(r"`([^`\n]+)`|\]\(([^)\s]+)\)");
     let fences = regex(r"(?ms)^```.*?^```$");
@@ -51,7 +51,7 @@ fn mentions(text: &str) -> Vec<Vec<String>> {
     blocks.split(&prose).map(of).collect()
 }
 
-/// All Rust sources of the project.
+/// Returns all Rust sources of the project, concatenated.
 fn sources() -> String {
     fn collect(dir: &Path, all: &mut String) {
         let mut entries: Vec<PathBuf> =
@@ -87,10 +87,10 @@ fn paths_that_the_documents_name_exist() {
     let others = ["ARCHITECTURE.md", "CHANGELOG.md"].map(str::to_owned);
     for document in pages().into_iter().chain(others) {
         for block in mentions(&read(&document)) {
-            // A bare file name in a bullet lies beside, or below, the path that the bullet begins with.
+            // A bare file name in a bullet is relative to the path at the start of the bullet.
             let mut place = None;
             for mention in block.iter().filter(|m| path.is_match(m) && !not_ours.is_match(m)) {
-                // A link begins at its page, a path in backticks at the root.
+                // Links are relative to their page, and paths in backticks to the root.
                 let page = root().join(&document);
                 let linked = page.parent().expect("a folder").join(mention);
                 let here = if linked.exists() { linked } else { root().join(mention) };
@@ -172,7 +172,7 @@ fn the_table_of_labs_is_complete() {
     assert_eq!(rows.iter().map(|(name, _)| name.clone()).collect::<BTreeSet<_>>(), files);
     let variant = regex(r"Variant `([\w-]+)`");
     for (name, text) in &rows {
-        let sheet = scenario::load(&root().join(format!("scenarios/labs/{name}.json"))).expect("it loads");
+        let sheet = scenario::load(&root().join(format!("scenarios/labs/{name}.json"))).expect("the lab loads");
         let told: Vec<String> = variant.captures_iter(text).map(|c| c[1].to_owned()).collect();
         assert_eq!(told, sheet.variants, "{name}");
     }
@@ -206,7 +206,7 @@ fn the_exit_codes_are_those_of_the_verdicts() {
     }
 }
 
-/// The fenced block of a language that contains a text.
+/// Returns the fenced block in `language` that contains `with`.
 fn block(document: &str, language: &str, with: &str) -> String {
     let fence = regex(&format!(r"(?ms)^```{language}\n(.*?)^```$"));
     let text = read(document);
@@ -216,10 +216,10 @@ fn block(document: &str, language: &str, with: &str) -> String {
 
 fn run(path: &str, text: &str, seed: u64) -> reports::RunReport {
     let sheet = scenario::parse(Path::new(path), text.to_owned()).unwrap_or_else(|e| panic!("{e}"));
-    let scenario = sheet.variant(None).expect("the sheet as it stands");
+    let scenario = sheet.variant(None).expect("the base variant is valid");
     let reproduce = format!("highwater run {path} --seed {seed}");
     let options = RunOptions { reproduce, ..RunOptions::of_seed(seed) };
-    runner::run(&scenario, &options).expect("it runs").report
+    runner::run(&scenario, &options).expect("the scenario runs").report
 }
 
 #[test]
@@ -232,10 +232,10 @@ fn the_example_runs_and_its_mistake_is_told() {
     assert_eq!(refused.to_string().trim_end(), told.trim_end());
 }
 
-/// Each line of the excerpt stands in the output, in this order; numbers of more than one digit may differ.
+/// Each line of the excerpt must appear in the output, in order. Numbers of more than one digit may differ.
 #[test]
 fn the_excerpt_is_what_is_printed() {
-    // How many times as fast as real time is one digit on a busy machine.
+    // The speedup over real time may have a single digit on a busy machine.
     let number = regex(r"[0-9a-f]{12,}|[0-9]+x\b|[0-9][0-9.]+");
     let space = regex(r"\s+");
     let plain = |line: &str| number.replace_all(&space.replace_all(line.trim(), " "), "#").into_owned();

@@ -1,11 +1,11 @@
-//! Files as people save them, places that are written to, and output that stays text, through the front door.
+//! End-to-end tests of input encodings, output paths and sanitized output.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
 const QUICK: &str = r#"{ "title": "TITLE", "cluster": { "brokers": 1 }, "steps": [{ "wait": "1s" }] }"#;
 
-/// A folder of a test's own, empty.
+/// Returns an empty directory for one test.
 fn folder(name: &str) -> PathBuf {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
     let _ = std::fs::remove_dir_all(&folder);
@@ -23,7 +23,7 @@ fn command(folder: &Path, args: &[&str]) -> Command {
     command
 }
 
-/// The exit code, and all that was printed.
+/// Returns the exit code and everything that was printed.
 fn told(output: &Output) -> (Option<i32>, String) {
     let text = [output.stdout.as_slice(), output.stderr.as_slice()].concat();
     (output.status.code(), String::from_utf8(text).unwrap())
@@ -56,7 +56,7 @@ fn files_are_read_however_they_were_saved() {
         assert!(code == Some(0) && text.contains("Æ, ø og å\n"), "{name}: {text}");
     }
     refused(&folder, &["run", "latin.json"], "latin.json:1:13: the byte 0xC6 is not UTF-8 text");
-    // A record that PowerShell's `>` has copied.
+    // A record copied with PowerShell's `>`.
     assert_eq!(
         highwater(&folder, &["run", "big.json", "--seed", "1", "--record", "a.rec"]).status.code(),
         Some(0)
@@ -72,12 +72,12 @@ fn nothing_that_is_read_is_overwritten() {
     let folder = folder("overwritten");
     std::fs::write(folder.join("a.json"), QUICK).unwrap();
     for option in ["--record", "--edn", "--trace", "--junit", "--sarif"] {
-        refused(&folder, &["run", "a.json", "--seed", "1", option, "./a.json"], "is what is read here");
+        refused(&folder, &["run", "a.json", "--seed", "1", option, "./a.json"], "is an input of this command");
     }
-    refused(&folder, &["run", "a.json", "--edn", "b", "--record", "b"], "this file is that of --record");
-    refused(&folder, &["run", "a.json", "--edn", "no/b"], "its folder is not there");
-    refused(&folder, &["sweep", "a.json", "--seeds", "1..2", "--jsonl", "a.json"], "is what is read here");
-    refused(&folder, &["shrink", "a.json", "--seed", "1", "--out", "a.json"], "is what is read here");
+    refused(&folder, &["run", "a.json", "--edn", "b", "--record", "b"], "this file is also the output of --record");
+    refused(&folder, &["run", "a.json", "--edn", "no/b"], "its directory does not exist");
+    refused(&folder, &["sweep", "a.json", "--seeds", "1..2", "--jsonl", "a.json"], "is an input of this command");
+    refused(&folder, &["shrink", "a.json", "--seed", "1", "--out", "a.json"], "is an input of this command");
     assert_eq!(std::fs::read_to_string(folder.join("a.json")).unwrap(), QUICK);
 }
 
@@ -90,8 +90,8 @@ fn disks_of_two_runs_are_not_mixed() {
         let (code, text) = told(&highwater(&folder, &[&run[..], &["1"]].concat()));
         assert_eq!(code, Some(0), "the same run again has the same disks: {text}");
     }
-    refused(&folder, &[&run[..], &["2"]].concat(), "they would be mixed");
-    refused(&folder, &["run", "a.json", "--keep-disks", "a.json"], "expected a folder");
+    refused(&folder, &[&run[..], &["2"]].concat(), "which would be mixed");
+    refused(&folder, &["run", "a.json", "--keep-disks", "a.json"], "expected a directory");
 }
 
 #[test]
@@ -100,7 +100,7 @@ fn lines_of_another_sweep_are_not_merged() {
     std::fs::write(folder.join("a.json"), QUICK).unwrap();
     std::fs::write(folder.join("b.json"), QUICK.replace("1s", "2s")).unwrap();
     let lines = highwater(&folder, &["sweep", "a.json", "--seeds", "1..2", "--jsonl", "-"]).stdout;
-    // As PowerShell keeps them, with an empty line at the end.
+    // Encoded as PowerShell writes it, with a blank line at the end.
     let text = format!("\u{feff}{}\n", String::from_utf8(lines).unwrap());
     let utf16: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
     std::fs::write(folder.join("lines"), utf16).unwrap();
@@ -110,7 +110,7 @@ fn lines_of_another_sweep_are_not_merged() {
     refused(
         &folder,
         &[&["sweep", "b.json"], &merge[..]].concat(),
-        "lines:1: this run is of another scenario",
+        "lines:1: this run belongs to another scenario",
     );
     let set = ["sweep", "a.json", "--set", "/limit=2h"];
     refused(&folder, &[&set, &merge[..]].concat(), "other --set");
@@ -154,7 +154,7 @@ fn a_result_that_cannot_be_written_is_no_success() {
         let (code, text) = told(&output);
         assert_eq!(code, Some(2), "{args:?}: {text}");
         assert!(text.contains("standard output cannot be written: No space left"), "{args:?}: {text}");
-        // A reader that went away.
+        // A closed pipe.
         let mut child = command(&folder, args).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
         drop(child.stdout.take());
         assert_eq!(child.wait().unwrap().code(), Some(0), "{args:?}");

@@ -1,4 +1,4 @@
-//! `highwater run --film`, through the front door.
+//! End-to-end tests of `highwater run --film` and the other recordings.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
@@ -46,7 +46,7 @@ fn a_film_overwrites_nothing_that_is_read() {
     for (film, why) in [
         ("lab.json", "would be overwritten"),
         ("linked.json", "would be overwritten"),
-        ("none/a.json", "its folder is not there"),
+        ("none/a.json", "its directory does not exist"),
     ] {
         let done = highwater(&folder, &["run", "lab.json", "--film", film]);
         let told = String::from_utf8_lossy(&done.stderr).into_owned();
@@ -55,7 +55,7 @@ fn a_film_overwrites_nothing_that_is_read() {
     assert_eq!(std::fs::read_to_string(folder.join("lab.json")).unwrap(), LAB);
 }
 
-/// Joined, the segments of each connection are the frames that were sent; each has a comment.
+/// The segments of each connection reassemble to the frames that were sent, and each frame has a comment.
 #[test]
 fn a_capture_has_every_request_with_its_meaning() {
     use etherparse::{SlicedPacket, TransportSlice};
@@ -93,7 +93,7 @@ fn a_capture_has_every_request_with_its_meaning() {
     {
         assert!(comments.contains(told), "{told}");
     }
-    assert!(!comments.contains("no request of Kafka's protocol"));
+    assert!(!comments.contains("not a Kafka protocol request"));
 }
 
 #[test]

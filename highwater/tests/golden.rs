@@ -1,5 +1,5 @@
-//! Nodes that open the very directories that Apache Kafka 4.3.1 left behind, serve what these hold and go on from
-//! there; and the binary's `kafka-dump-log`, which says of them what Kafka's own tool said.
+//! Starts nodes on log directories written by Apache Kafka 4.3.1, and checks that they serve the data and
+//! accept new writes. Also compares the output of `kafka-dump-log` with that of Kafka's own tool.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -52,13 +52,13 @@ fn node(name: &str, id: i32, role: &str) -> ProcSpec {
     ProcSpec::node(name, NodeSetup { config, cluster: NewCluster { id: CLUSTER.into(), voters: None } })
 }
 
-/// Six nodes, none of them formatted here: their disks hold Kafka's files and nothing else.
+/// Builds a world of six unformatted nodes whose disks hold only Kafka's files.
 fn kafkas_world(seed: u64) -> World {
     let mut world = World::new(WorldSpec { seed, ..WorldSpec::default() });
     let files = test_data::files();
     for (name, id, role) in nodes() {
         world.add_proc(node(&name, id, role));
-        let host = world.host(&name).expect("it was added");
+        let host = world.host(&name).expect("the host was added");
         let wall_ms = world.clocks(host).wall_ms;
         world.step_clock(host, (LATER_MS - wall_ms) * 1_000_000);
         let root = format!("failover/{name}/");
@@ -83,11 +83,11 @@ fn seconds(world: &World, more: u64) -> SimTime {
 /// Starts everything and waits until all brokers are unfenced.
 async fn up(stage: &mut Stage) {
     for proc in stage.world().procs().collect::<Vec<_>>() {
-        stage.start(proc).await.expect("it is down");
+        stage.start(proc).await.expect("the process is not running yet");
     }
     for _ in 0..60 {
         let until = seconds(stage.world(), 1);
-        stage.run_until(until).expect("the simulator holds");
+        stage.run_until(until).expect("the simulator does not fail");
         let state = |id| stage.world().node(proc(stage.world(), &format!("broker-{id}"))).map(|n| n.state());
         if BROKERS.iter().all(|id| state(*id) == Some(NodeState::Running)) {
             return;
@@ -101,7 +101,7 @@ fn proc(world: &World, name: &str) -> ProcId {
     world.proc(name).unwrap_or_else(|| panic!("there is no {name}"))
 }
 
-/// Runs a tool on the lab host; its standard output.
+/// Runs a tool on the lab host and returns its standard output.
 async fn tool(stage: &mut Stage, line: &str, stdin: &str) -> String {
     let words = line.split_whitespace().map(str::to_owned).collect();
     let spec = CommandSpec { words, ..CommandSpec::default() };
@@ -111,13 +111,13 @@ async fn tool(stage: &mut Stage, line: &str, stdin: &str) -> String {
     let name = format!("command at {}", stage.world().now().0);
     let tool = stage.world_mut().add_proc(ProcSpec::client(&name, "lab", maker));
     stage.world_mut().take_happened();
-    stage.start(tool).await.expect("it is new");
-    stage.world_mut().stdin(tool, Bytes::from(stdin.to_owned())).expect("it runs");
-    stage.world_mut().close_stdin(tool).expect("it runs");
+    stage.start(tool).await.expect("the tool has not been started yet");
+    stage.world_mut().stdin(tool, Bytes::from(stdin.to_owned())).expect("the tool is running");
+    stage.world_mut().close_stdin(tool).expect("the tool is running");
     let (mut stdout, mut stderr) = (String::new(), String::new());
     let until = seconds(stage.world(), 120);
     while stage.world().state(tool) != ProcState::Down && stage.world().now() < until {
-        stage.step().expect("the simulator holds");
+        stage.step().expect("the simulator does not fail");
     }
     for happened in stage.world_mut().take_happened() {
         match happened.what {
@@ -130,10 +130,11 @@ async fn tool(stage: &mut Stage, line: &str, stdin: &str) -> String {
     stdout
 }
 
-/// What the console consumer must print of a partition, from the segment that Kafka's leader wrote.
+/// Returns the expected console consumer output for a partition, taken from the segment that Kafka's leader
+/// wrote.
 fn records(broker: i32, partition: &str, from: i64) -> Vec<String> {
     let (_, number) = partition.rsplit_once('-').expect("topic-partition");
-    let options = DumpOptions::parse(["--files", SEGMENT, "--print-data-log"]).expect("right options");
+    let options = DumpOptions::parse(["--files", SEGMENT, "--print-data-log"]).expect("the options are valid");
     let content = Bytes::from(test_data::file(&format!("failover/broker-{broker}/{partition}/{SEGMENT}")));
     let dumped = dump(&options, &StdCodecs, &mut |_| Some(content.clone()));
     assert_eq!((dumped.exit, dumped.stderr.as_str()), (0, ""), "{partition}");
@@ -150,7 +151,7 @@ fn records(broker: i32, partition: &str, from: i64) -> Vec<String> {
     lines
 }
 
-/// Everything that a partition serves, by the console consumer.
+/// Reads a whole partition with the console consumer.
 async fn read(stage: &mut Stage, topic: &str, partition: i32) -> Vec<String> {
     let line = format!(
         "kafka-console-consumer --bootstrap-server broker-1:9092 --topic {topic} --partition {partition} \
@@ -166,9 +167,9 @@ async fn offsets(stage: &mut Stage, what: &str) -> Vec<String> {
     tool(stage, &line, "").await.lines().map(str::to_owned).collect()
 }
 
-/// What lies on a disk of the world, and what of the archive it was made from.
+/// Returns a file's current contents on a simulated disk, and its original contents in the archive.
 fn now_and_then(world: &World, node: &str, path: &str) -> (Vec<u8>, Vec<u8>) {
-    let host = world.host(node).expect("it was added");
+    let host = world.host(node).expect("the host was added");
     let now = world.file(host, format!("{LOG_DIR}/{path}").trim_start_matches('/'));
     let now = now.unwrap_or_else(|| panic!("{node} has lost {path}"));
     (now, test_data::file(&format!("failover/{node}/{path}")))
@@ -179,7 +180,7 @@ fn nodes_serve_what_kafka_wrote_and_go_on_from_there() {
     let told = run(kafkas_world(7), async |stage| {
         up(stage).await;
         let until = seconds(stage.world(), 10);
-        stage.run_until(until).expect("the simulator holds");
+        stage.run_until(until).expect("the simulator does not fail");
         same_cluster(stage).await;
 
         let earliest = offsets(stage, "--topic purchases|p2 --time earliest").await;
@@ -205,10 +206,10 @@ fn nodes_serve_what_kafka_wrote_and_go_on_from_there() {
         }
         goes_on(stage).await;
     });
-    told.expect("the simulator holds");
+    told.expect("the simulator does not fail");
 }
 
-/// The quorum, the brokers and the topics are those of the metadata log.
+/// Checks that the quorum, the brokers and the topics match the metadata log.
 async fn same_cluster(stage: &mut Stage) {
     let status =
         tool(stage, "kafka-metadata-quorum --bootstrap-server broker-1:9092 describe --status", "").await;
@@ -257,7 +258,7 @@ async fn same_cluster(stage: &mut Stage) {
     }
 }
 
-/// What is written now comes behind what Kafka wrote, on every replica.
+/// Checks that new records are appended after Kafka's on every replica.
 async fn goes_on(stage: &mut Stage) {
     let line = "kafka-console-producer --bootstrap-server broker-1:9092 --topic purchases";
     tool(stage, line, "one more\n").await;
@@ -285,13 +286,13 @@ async fn goes_on(stage: &mut Stage) {
     }
 }
 
-/// Unpacks what lies under `root` of the archive, below a directory of the test's own.
+/// Unpacks the archive's `root` directory into the test's own directory.
 fn unpack(root: &str, below: &Path) -> PathBuf {
     for (path, content) in test_data::files() {
         if path.starts_with(root) {
             let at = below.join(&path);
-            std::fs::create_dir_all(at.parent().expect("it has a directory")).expect("it can be made");
-            std::fs::write(&at, content).expect("it can be written");
+            std::fs::create_dir_all(at.parent().expect("the path has a parent")).expect("the directory can be created");
+            std::fs::write(&at, content).expect("the file can be written");
         }
     }
     below.join(root)

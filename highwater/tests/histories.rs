@@ -1,5 +1,5 @@
-//! Histories of clients in EDN: those with a planted anomaly are told by its name, those of correct runs say nothing, and
-//! what is no history is refused with its place.
+//! Tests of client histories in EDN: planted anomalies are reported by name, correct runs report nothing, and
+//! invalid input is rejected with its location.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -18,7 +18,7 @@ fn highwater(args: &[&str]) -> Output {
     command.expect("the binary starts")
 }
 
-/// What a judged history shows: not allowed, and allowed.
+/// Returns the anomalies found in a history: disallowed, then allowed.
 fn found(text: &str, options: &Options) -> (BTreeSet<&'static str>, BTreeSet<&'static str>) {
     let history =
         History::parse(text).unwrap_or_else(|problem| panic!("{}", problem.render("history", text, false)));
@@ -29,7 +29,7 @@ fn found(text: &str, options: &Options) -> (BTreeSet<&'static str>, BTreeSet<&'s
     (names(false), names(true))
 }
 
-/// The files say themselves, in a comment, what is to be found.
+/// Each file lists its expected anomalies in a comment.
 #[test]
 fn planted_anomalies_are_found_by_name() {
     let mut planted = 0;
@@ -67,7 +67,7 @@ fn options_decide_what_is_allowed() {
     assert_eq!(bad("G1a.edn", &allow), "");
 }
 
-/// Runs whose promise holds leave a history in which nothing is found.
+/// Runs whose guarantees hold produce a history without anomalies.
 #[test]
 fn histories_of_correct_runs_say_nothing() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
@@ -81,7 +81,7 @@ fn histories_of_correct_runs_say_nothing() {
         let scenario = sheet.variant(variant).unwrap();
         let options = RunOptions { history: true, ..RunOptions::of_seed(seed) };
         let outcome = run(&scenario, &options).unwrap();
-        let text = outcome.edn.expect("it was asked for");
+        let text = outcome.edn.expect("a history was requested");
         assert_eq!(outcome.report.verdict, reports::Verdict::Pass, "{file}");
         let (bad, _) = found(&text, &Options::default());
         assert_eq!(bad, BTreeSet::new(), "{file}, seed {seed}");
@@ -89,7 +89,7 @@ fn histories_of_correct_runs_say_nothing() {
     }
 }
 
-/// What a run names of the anomalies that a history can show, its history shows.
+/// Each violation of a run that a history can express is also found in that run's history.
 #[test]
 fn histories_show_what_their_runs_name() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios");
@@ -107,7 +107,7 @@ fn histories_show_what_their_runs_name() {
         let scenario = scenario::load(&root.join(format!("{file}.json"))).unwrap().variant(None).unwrap();
         let options = RunOptions { history: true, ..RunOptions::of_seed(seed) };
         let outcome = run(&scenario, &options).unwrap();
-        let (bad, allowed) = found(&outcome.edn.expect("it was asked for"), &Options::default());
+        let (bad, allowed) = found(&outcome.edn.expect("a history was requested"), &Options::default());
         let shown: BTreeSet<&str> = bad.union(&allowed).copied().collect();
         for violation in &outcome.report.violations {
             let Some(names) = shown_as(&violation.name) else { continue };
@@ -118,13 +118,14 @@ fn histories_show_what_their_runs_name() {
     assert!(compared >= 12, "{compared}");
 }
 
-/// By which names a history shows what a run calls so; `None` if it cannot. What was acknowledged and is gone was never
-/// polled, or is missing before what was polled, or was polled before it went, and its offset held something else.
+/// Returns the anomalies as which a run's violation can appear in its history, or `None` if it cannot. A lost
+/// write was either never polled, is missing before later polled records, or was polled before its offset was
+/// reused.
 fn shown_as(name: &str) -> Option<&'static [&'static str]> {
     Some(match name {
         "lost-write" => &["lost-write", "unseen", "inconsistent-offsets"],
         "inconsistent-offsets" => &["inconsistent-offsets"],
-        // What is sent without waiting belongs to several processes there, and their order is nobody's.
+        // Pipelined sends belong to several processes in the history, so their order is undefined.
         "nonmonotonic-send" => &["nonmonotonic-send", "inconsistent-offsets"],
         "nonmonotonic-poll" => &["nonmonotonic-poll"],
         "poll-skip" => &["poll-skip"],
@@ -135,7 +136,7 @@ fn shown_as(name: &str) -> Option<&'static [&'static str]> {
     })
 }
 
-/// Jepsen's checker demands a fresh process that reads all keys, and polls once more.
+/// Jepsen's checker requires a fresh process that reads all keys and then polls once more.
 fn ends_with_a_reader_of_everything(text: &str) {
     let last = text.lines().last().unwrap();
     assert!(last.contains(":type :ok, :f :poll, :value [[:poll {}]]"), "{last}");
@@ -169,10 +170,10 @@ fn check_tells_what_it_found_and_exits_with_3() {
     assert_eq!(output.status.code(), Some(0));
 }
 
-/// A text, and where and why it is refused.
+/// Each case is an input, the location of the error, and its message.
 #[test]
 fn what_is_no_history_is_refused_with_its_place() {
-    // Where a refusal points to is told by what stands there; "" is the end.
+    // The location is given as the text found there; "" is the end of the input.
     for (text, points_to, told) in [
         ("{:process 0, :type :invoke, :f :poll, :value [[:poll]]", "", "the text ends here, expected }"),
         (
@@ -245,10 +246,10 @@ fn what_is_no_history_is_refused_with_its_place() {
     let output = highwater(&["check", path.to_str().unwrap()]);
     let page = String::from_utf8(output.stderr).unwrap();
     assert_eq!(output.status.code(), Some(2), "{page}");
-    assert!(page.contains(":2: the value 1 of key 0 is polled here, and no operation sends it"), "{page}");
+    assert!(page.contains(":2: the value 1 of key 0 is polled here, but no operation sends it"), "{page}");
 }
 
-/// Nothing that somebody may hand in takes long, whatever is in it.
+/// No input may take long to check, whatever it contains.
 #[test]
 fn hostile_histories_are_judged_or_refused() {
     let mut many = String::new();
@@ -279,8 +280,8 @@ fn hostile_histories_are_judged_or_refused() {
     }
 }
 
-/// Histories that were drawn at random, with a log that is right or wrong in many ways. Each says what Jepsen's own
-/// checker says of it, without and with `:ww-deps`; its hints that a circle exists somewhere are left out.
+/// Random histories with logs that are correct or wrong in many ways. Each file records the verdict of
+/// Jepsen's own checker, without and with `:ww-deps`, omitting its hints that a cycle exists somewhere.
 #[test]
 fn histories_are_judged_as_by_jepsen() {
     let mut judged = 0;

@@ -1,4 +1,4 @@
-//! `highwater import`, as a user types it.
+//! End-to-end tests of `highwater import`.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
@@ -29,13 +29,13 @@ fn a_compose_file_becomes_a_scenario_that_runs() {
         imported.status.success() && told.contains("broker-1") && told.contains("highwater run"),
         "{told}"
     );
-    let scenario = std::fs::read_to_string(&out).expect("it is there");
+    let scenario = std::fs::read_to_string(&out).expect("the scenario was written");
     assert!(scenario.contains("\"num.partitions\": 7"), "{scenario}");
     assert!(highwater(&["run", &out, "--seed", "1"]).status.success());
 
-    // It may have been changed since: nothing is written over it.
+    // The scenario may have been edited since, so it is never overwritten.
     let again = highwater(&["import", &compose, "--out", &out]);
     assert_eq!(again.status.code(), Some(2));
-    assert_eq!(std::fs::read_to_string(&out).expect("it is there"), scenario);
+    assert_eq!(std::fs::read_to_string(&out).expect("the scenario still exists"), scenario);
     assert_eq!(highwater(&["import", &compose]).stdout, scenario.as_bytes());
 }

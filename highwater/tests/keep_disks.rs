@@ -1,5 +1,5 @@
-//! What simulated nodes leave on their disks is whole: `run --keep-disks`, then the dump tool over every segment, index
-//! and snapshot of every node.
+//! Checks that the files on simulated disks are valid: `run --keep-disks`, then the dump tool over every
+//! segment, index and snapshot of every node.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -13,8 +13,8 @@ fn files(below: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
     let mut dirs = vec![below.to_owned()];
     while let Some(dir) = dirs.pop() {
-        for entry in std::fs::read_dir(&dir).expect("it is a directory") {
-            let path = entry.expect("it can be read").path();
+        for entry in std::fs::read_dir(&dir).expect("the path is a directory") {
+            let path = entry.expect("the entry can be read").path();
             if path.is_dir() { dirs.push(path) } else { found.push(path) }
         }
     }
@@ -24,13 +24,14 @@ fn files(below: &Path) -> Vec<PathBuf> {
 
 fn dumped(file: &Path, more: &[&str]) -> Dumped {
     let path = file.to_str().expect("a path of the test's own");
-    let options = DumpOptions::parse(["--files", path].iter().chain(more).copied()).expect("right options");
+    let options = DumpOptions::parse(["--files", path].iter().chain(more).copied()).expect("the options are valid");
     let dumped = dump(&options, &StdCodecs, &mut |path| std::fs::read(path).ok().map(Bytes::from));
     assert_eq!((dumped.exit, dumped.stderr.as_str()), (0, ""), "{path}");
     dumped
 }
 
-/// Every batch of a segment is valid, and nothing lies behind the last; how many there are.
+/// Checks that every batch of a segment is valid and that nothing follows the last one. Returns the number of
+/// batches.
 fn segment(file: &Path) -> usize {
     let metadata = file.parent().is_some_and(|dir| dir.ends_with("__cluster_metadata-0"));
     let decoder: &[&str] = if metadata { &["--cluster-metadata-decoder"] } else { &[] };
@@ -44,11 +45,11 @@ fn segment(file: &Path) -> usize {
     batches.len()
 }
 
-/// What an index says is so in its segment; how many bytes it has.
+/// Checks an index against its segment. Returns its size in bytes.
 fn index(file: &Path) -> usize {
     let entries = dumped(file, &[]).stdout;
     let sane = dumped(file, &["--index-sanity-check"]).stdout;
-    let len = std::fs::metadata(file).expect("it is there").len() as usize;
+    let len = std::fs::metadata(file).expect("the index file exists").len() as usize;
     if len > 0 {
         assert!(sane.ends_with("passed sanity check.\n"), "{sane}");
         assert!(entries.lines().count() > 1, "{entries}");

@@ -1,5 +1,5 @@
-//! Nodes that are killed at random under load, and what their clients saw of it. `KILLS=1000` kills more often than the
-//! test does by itself.
+//! Kills random nodes under load and checks what their clients observed. Set `KILLS=1000` for more kills than
+//! the default.
 
 use std::process::{Command, Output};
 
@@ -7,7 +7,8 @@ use sim::world::chance::derive;
 
 const NODES: [&str; 4] = ["broker-1", "broker-2", "broker-3", "controller-101"];
 
-/// A scenario in which a node drawn by chance is killed so many times, and started again while others may still be down.
+/// Returns a scenario that kills a random node `kills` times and restarts it, possibly while others are still
+/// down.
 fn scenario(kills: u32) -> String {
     let mut chance = derive(15, "kills");
     let mut steps = String::new();
@@ -59,7 +60,7 @@ fn no_kill_of_any_node_loses_what_was_acknowledged() {
     let run = highwater(&["run", &file, "--seed", "1", "--live", "--edn", &history]);
     let told = String::from_utf8_lossy(&run.stdout);
     assert_eq!(run.status.code(), Some(0), "{told}{}", String::from_utf8_lossy(&run.stderr));
-    // The clients' history is judged by itself, too: by nothing but what they sent and got.
+    // The client history is also checked on its own, using only what the clients sent and received.
     let check = highwater(&["check", &history]);
     let told = String::from_utf8_lossy(&check.stdout);
     assert_eq!(check.status.code(), Some(0), "{told}{}", String::from_utf8_lossy(&check.stderr));

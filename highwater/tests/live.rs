@@ -1,9 +1,9 @@
-//! The same file on real nodes: `highwater run --live`, through the front door.
+//! End-to-end tests of `highwater run --live`.
 
 use std::path::Path;
 use std::process::{Command, Output};
 
-/// A broker is killed and comes back. Sessions are short, so that nobody waits for them.
+/// A broker is killed and restarted. Session timeouts are short to keep the test fast.
 const SCENARIO: &str = r#"{
   "title": "Kill a broker",
   "cluster": {

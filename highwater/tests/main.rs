@@ -1,5 +1,6 @@
-//! All tests of the command line in one program: they are linked once, and tests that wait for real nodes have others
-//! beside them. Only `meta.rs` is a program of its own: it is also built with what must not be deterministic.
+//! All command-line tests in one binary, so that they are linked once and tests that wait for real nodes
+//! overlap with others. Only `meta.rs` is separate, because it is also built with the `nondeterministic`
+//! feature.
 
 mod command_line;
 mod course;

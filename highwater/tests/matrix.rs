@@ -1,4 +1,4 @@
-//! `highwater matrix`, as a user types it.
+//! End-to-end tests of `highwater matrix`.
 
 use std::process::{Command, Output};
 
@@ -6,7 +6,7 @@ fn highwater(args: &[&str]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_highwater")).args(args).output().expect("the binary runs")
 }
 
-/// Without replication a power loss takes messages; the seed that is named shows it.
+/// Without replication a power loss destroys messages, and the reported seed reproduces the loss.
 #[test]
 fn a_cell_of_the_matrix_names_a_seed_that_shows_the_loss() {
     let args =

@@ -1,8 +1,8 @@
-//! The meta-test: one seed is one run. It comes first in CI.
+//! The meta-test: a seed determines its run. CI runs it first.
 //!
-//! Two processes, with and without `RUST_LOG`, other runs beside them: the same digest and the same trace, byte for
-//! byte. When they differ, the first line that differs is named. That this would be noticed is shown by a build that
-//! is nondeterministic on purpose: `cargo test -p highwater-sim --features nondeterministic --test meta`.
+//! Two concurrent processes, with and without `RUST_LOG`, must produce the same digest and a byte-identical
+//! trace. If they differ, the first differing line is reported. A deliberately nondeterministic build shows
+//! that the test detects this: `cargo test -p highwater-sim --features nondeterministic --test meta`.
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -36,9 +36,9 @@ fn start(scenario: &str, seed: u64, tag: &str, env: &[(&str, &str)]) -> Run {
     Run { child: command.spawn().expect("the binary starts"), trace }
 }
 
-/// The digest and the trace of a run.
+/// Waits for a run and returns its digest and trace.
 fn end(run: Run) -> (String, String) {
-    let output = run.child.wait_with_output().expect("it ends");
+    let output = run.child.wait_with_output().expect("the run exits");
     let text = String::from_utf8(output.stdout).expect("JSON is text");
     let document: serde_json::Value = serde_json::from_str(&text)
         .unwrap_or_else(|e| panic!("{e}: {text}{}", String::from_utf8_lossy(&output.stderr)));
@@ -69,7 +69,7 @@ fn first_difference(a: &str, b: &str) -> Option<String> {
 #[cfg(not(feature = "nondeterministic"))]
 fn one_seed_is_one_run() {
     for scenario in SCENARIOS {
-        // Started together: runs beside each other must not matter.
+        // Start the runs together: concurrent runs must not affect each other.
         let runs = [
             start(scenario, 7, "plain", &[]),
             start(scenario, 7, "log", &[("RUST_LOG", "trace")]),
@@ -85,7 +85,7 @@ fn one_seed_is_one_run() {
     }
 }
 
-/// A build that draws from the operating system on purpose (`--features nondeterministic`): the meta-test sees it.
+/// The meta-test detects a build that deliberately uses OS randomness (`--features nondeterministic`).
 #[test]
 #[cfg(feature = "nondeterministic")]
 fn a_nondeterministic_build_is_found() {

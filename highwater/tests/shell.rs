@@ -1,4 +1,5 @@
-//! `highwater shell` with a sheet from a pipe: output, exit code, and the file that it saves.
+//! End-to-end tests of `highwater shell` with a lab sheet on standard input: output, exit code and the saved
+//! file.
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -54,7 +55,7 @@ fn a_saved_session_runs_with_the_digest_that_was_told() {
     let printed = text(&output.stdout);
     let digest = printed.split("with the digest ").nth(1).and_then(|rest| rest.split_whitespace().next());
     let digest = digest.unwrap_or_else(|| panic!("{printed}"));
-    assert!(text(&output.stderr).contains("mine.txt exists and is no saved session"));
+    assert!(text(&output.stderr).contains("mine.txt exists and is not a saved session"));
     assert_eq!(std::fs::read_to_string(folder.join("mine.txt")).unwrap(), "keep me");
     let run = Command::new(env!("CARGO_BIN_EXE_highwater"))
         .args(["run", "lab.json", "--seed", "9", "--json"])

@@ -1,4 +1,4 @@
-//! `highwater shrink` through the front door.
+//! End-to-end tests of `highwater shrink`.
 
 use std::path::Path;
 use std::process::{Command, Output};
@@ -26,7 +26,7 @@ fn temp(name: &str) -> String {
     Path::new(env!("CARGO_TARGET_TMPDIR")).join(name).to_str().unwrap().to_owned()
 }
 
-/// A write is lost because only its leader had it; everything else has no part in that.
+/// A write is lost because only its leader had it; everything else in the scenario is irrelevant.
 const LOSES: &str = r#"{
   "title": "A write is lost among much that happens",
   "cluster": { "brokers": 3, "controllers": 1, "config": { "num.recovery.threads.per.data.dir": 1 } },
@@ -96,7 +96,7 @@ fn what_cannot_be_shrunk_is_refused_with_a_remedy() {
         let told = stderr(&output);
         assert!(told.contains(why) && told.contains("help: "), "{args:?}: {told}");
     };
-    refused(&[&scenario], "a run of it has a seed");
+    refused(&[&scenario], "a seed is required");
     refused(&[&scenario, "--seed", "5", "--variant", "safe"], "there is nothing to shrink");
     refused(
         &[&scenario, "--seed", "5", "--violation", "G1a"],
@@ -109,10 +109,10 @@ fn what_cannot_be_shrunk_is_refused_with_a_remedy() {
     let bytes = std::fs::read(&record).unwrap();
     std::fs::write(&cut, &bytes[..bytes.len() / 2]).unwrap();
     refused(&[&cut], "cut-in-half.rec: ");
-    refused(&[&record, "--seed", "5"], "is a record: seed, variant, --set and --mutant stand in it");
+    refused(&[&record, "--seed", "5"], "is a record: it already contains the seed, variant, --set and --mutant");
 }
 
-/// Two replicas in sync where three were expected, among clients and faults that have no part in it.
+/// Two replicas are in sync where three are expected, among irrelevant clients and faults.
 const NOT_WHOLE: &str = r#"{
   "title": "The ISR is whole after a failure",
   "cluster": { "brokers": 3, "controllers": 1 },

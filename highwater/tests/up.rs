@@ -1,11 +1,11 @@
-//! `highwater up` and `highwater ctl` through the front door: a cluster that is broken while it runs.
+//! End-to-end tests of `highwater up` and `highwater ctl`: faults are injected into a running cluster.
 
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Output, Stdio};
 
 use tempfile::TempDir;
 
-/// A cluster in a process of its own. Nobody else finds its control socket.
+/// A cluster in a child process, with a private control socket.
 struct Up {
     process: Child,
     port: String,
@@ -18,7 +18,7 @@ fn highwater(home: &TempDir, words: &[&str]) -> Command {
     command
 }
 
-/// Starts a cluster at any free ports whose sessions end soon, so that a killed broker is back soon.
+/// Starts a cluster on free ports with short session timeouts, so that a killed broker can rejoin quickly.
 fn up() -> Up {
     let home = tempfile::tempdir().unwrap();
     let session = ["--set", "broker.session.timeout.ms=2000", "--set", "broker.heartbeat.interval.ms=300"];
@@ -37,7 +37,8 @@ impl Up {
         highwater(&self.home, &words).output().unwrap()
     }
 
-    /// Does something, and tells how a node or a link stands then; nothing of a link that is whole.
+    /// Runs a `ctl` command and returns the resulting status of a node or link. A healthy link has an empty
+    /// status.
     fn after(&self, line: &str, whom: &str) -> String {
         let output = self.ctl(line);
         let text = String::from_utf8(output.stdout).unwrap();
@@ -60,7 +61,7 @@ impl Up {
 
 impl Drop for Up {
     fn drop(&mut self) {
-        // It has ended already if all went well.
+        // The process has already exited if the test passed.
         self.process.kill().ok();
         self.process.wait().ok();
     }
@@ -82,17 +83,17 @@ fn a_cluster_is_broken_and_mended_by_a_word() {
     assert_eq!(up.after("status", "broker-1 | broker-3"), "150 ms slower");
     assert_eq!(up.after("heal", "broker-1 | "), "");
 
-    assert!(up.refused("kill broker-9").contains("there is no node \"broker-9\"; there are broker-1, "));
-    assert!(up.refused("kill").contains("kill whom? For example: kill broker-1"));
-    assert!(up.refused("start broker-1").contains("broker-1 runs already"));
+    assert!(up.refused("kill broker-9").contains("there is no node \"broker-9\"; the nodes are broker-1, "));
+    assert!(up.refused("kill").contains("kill needs at least one node, for example: kill broker-1"));
+    assert!(up.refused("start broker-1").contains("broker-1 is already running"));
     assert!(up.refused("resume broker-1").contains("broker-1 is not paused"));
-    assert!(up.refused("slow broker-1 broker-2").contains("is no time such as 200ms"));
+    assert!(up.refused("slow broker-1 broker-2").contains("is not a valid delay"));
 
-    // SIGTERM stops it in order.
+    // SIGTERM shuts the cluster down gracefully.
     let stop = format!("kill -TERM {}", up.process.id());
     assert!(Command::new("sh").args(["-c", &stop]).status().unwrap().success());
     assert_eq!(up.process.wait().unwrap().code(), Some(0));
-    assert!(up.refused("status").contains(&format!("no cluster of yours runs at port {}", up.port)));
+    assert!(up.refused("status").contains(&format!("no cluster of this user is running on port {}", up.port)));
 }
 
 #[test]
@@ -106,7 +107,7 @@ fn a_properties_file_may_hold_anything_and_have_no_end() {
     };
     refused("/dev/zero", "more than 1048576 bytes");
     let file = home.path().join("server.properties");
-    // Each ends within a character, or within the mark that says how it is encoded.
+    // Each input ends inside a character or inside the byte order mark.
     for cut in [&b"\xff"[..], b"\xef\xbb", b"\xff\xfea", b"\xef\xbb\xbfa=\xc3"] {
         std::fs::write(&file, cut).unwrap();
         refused(file.to_str().unwrap(), "");

@@ -1,5 +1,5 @@
-//! Verdicts through the command line: unrelated events exempt nothing, the cause is the record's own, restarts of large
-//! brokers raise no alarm, and a run that passes says what it lost.
+//! End-to-end tests of verdicts: unrelated events exempt nothing, a cause belongs to the affected record,
+//! restarts of large brokers raise no false alarm, and a passing run reports what it lost.
 
 use std::process::{Command, Output};
 

@@ -1,17 +1,18 @@
-//! A rate over time as characters: one line for a report, a small chart with an alert for a terminal.
+//! Text charts of a rate over time: a sparkline for reports, and a small chart with an alert threshold for
+//! the shell.
 
 use std::fmt::Write;
 
-/// Eighths of a character, from the bottom.
+/// Block characters, filled from the bottom in eighths.
 const BLOCKS: [char; 9] = [' ', '▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
-/// What stands for nothing at all.
+/// Marks a value of zero.
 const NOTHING: char = '·';
-/// Lines of a chart.
+/// Height of a chart in lines.
 const HEIGHT: usize = 8;
-/// Columns of the numbers beside it.
+/// Width of the axis labels in columns.
 const MARGIN: usize = 8;
 
-/// Whether a rate that goes on for a while breaks down in between: to less than half of what is usual.
+/// True if a sustained rate temporarily drops to half of its median or less.
 pub fn has_gap(values: &[u64]) -> bool {
     let mut sorted = values.to_vec();
     sorted.sort_unstable();
@@ -22,14 +23,14 @@ pub fn has_gap(values: &[u64]) -> bool {
     usual > 0 && values.len() >= 10 && !values[first..=last].iter().all(busy)
 }
 
-/// The means of as many columns as there is room for: several seconds may share one.
+/// Averages `values` into at most `width` columns. Returns the seconds per column and the means.
 fn columns(values: &[u64], width: usize) -> (usize, Vec<f64>) {
     let each = values.len().div_ceil(width.max(1)).max(1);
     let mean = |part: &[u64]| part.iter().sum::<u64>() as f64 / part.len() as f64;
     (each, values.chunks(each).map(mean).collect())
 }
 
-/// One line of at most so many columns.
+/// Renders a sparkline of at most `width` columns.
 pub fn line(values: &[u64], width: usize) -> String {
     let (_, means) = columns(values, width);
     let most = means.iter().copied().fold(1.0, f64::max);
@@ -40,7 +41,8 @@ pub fn line(values: &[u64], width: usize) -> String {
     means.iter().map(block).collect()
 }
 
-/// A chart of what happened in each second from `first` on, in at most so many columns. An alert is a dashed line.
+/// Renders per-second `values`, starting at second `first`, in at most `width` columns. The `alert` threshold
+/// is drawn as a dashed line.
 pub fn chart(values: &[u64], first: u64, width: usize, alert: Option<u64>) -> String {
     let (each, means) = columns(values, width.saturating_sub(MARGIN + 1));
     let most = means.iter().copied().fold(1.0, f64::max).max(alert.unwrap_or(0) as f64);
@@ -70,7 +72,7 @@ pub fn chart(values: &[u64], first: u64, width: usize, alert: Option<u64>) -> St
     text + "\n"
 }
 
-/// When an alert on less than `alert` rings: from which second to which.
+/// Returns the intervals, in seconds, during which the rate is below `alert`.
 pub fn below(values: &[u64], first: u64, alert: u64) -> Vec<(u64, u64)> {
     let mut spans: Vec<(u64, u64)> = Vec::new();
     for (second, _) in (first..).zip(values).filter(|(_, value)| **value < alert) {
@@ -86,7 +88,7 @@ pub fn below(values: &[u64], first: u64, alert: u64) -> Vec<(u64, u64)> {
 mod tests {
     use super::*;
 
-    /// A producer of a thousand messages a second, over a failover.
+    /// The rate of a producer that sends a thousand messages per second across a failover.
     fn failover() -> Vec<u64> {
         let mut values = vec![1000; 10];
         values.extend([0; 9]);

@@ -1,72 +1,66 @@
-//! What a CI system is told of a run or a sweep: cases that passed or failed, each failure with its place in the
-//! scenario's file. [`crate::junit`], [`crate::github`] and [`crate::sarif`] write it down.
+//! The result of a run or sweep as test cases for a CI system, with a line of the scenario file for each
+//! failure. [`crate::junit`], [`crate::github`] and [`crate::sarif`] serialize it.
 
 use crate::{RunReport, StepReport, Verdict, ViolationReport};
 
-/// A scenario, as a suite of tests.
+/// A scenario as a test suite.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Suite {
-    /// The scenario.
     pub name: String,
-    /// Its file, as CI systems find it: relative to where they work.
+    /// Path of the scenario file, relative to the working directory.
     pub file: String,
-    /// Real time.
+    /// Wall-clock duration.
     pub seconds: f64,
-    /// In order.
     pub cases: Vec<Case>,
 }
 
-/// Something that was to hold.
+/// A test case: one check of the scenario.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Case {
-    /// Its name, unlike any other's of the suite.
+    /// Unique within the suite.
     pub name: String,
-    /// Real or virtual time that it took.
+    /// Wall-clock or virtual duration.
     pub seconds: f64,
-    /// Its line in the file.
+    /// Line in the scenario file.
     pub line: usize,
-    /// Whether it held.
     pub outcome: Outcome,
 }
 
-/// Whether a case held.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Outcome {
-    /// It did.
     Passed,
-    /// It was not tried, and why.
+    /// Not executed, for this reason.
     Skipped(String),
-    /// It did not.
     Failed(Vec<Failure>),
 }
 
-/// Why a case did not hold.
+/// The reason why a case failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
-    /// What was broken: a checker's name, or a verdict.
+    /// The name of a checker, or a verdict.
     pub rule: String,
-    /// Whether the program failed, and not what it runs.
+    /// True if Highwater itself failed, as opposed to a check.
     pub error: bool,
-    /// The line in the file to look at.
+    /// Line in the scenario file.
     pub line: usize,
-    /// One line.
+    /// A one-line summary.
     pub message: String,
-    /// More lines.
+    /// The full explanation.
     pub detail: String,
-    /// The command that shows it again.
+    /// The command that reproduces the failure.
     pub reproduce: String,
 }
 
 impl Failure {
-    /// The detail with the command that shows it again.
+    /// Returns the detail, followed by the command that reproduces the failure.
     pub fn text(&self) -> String {
         let again = if self.reproduce.is_empty() { "" } else { "Reproduce with: " };
         format!("{}\n{again}{}", self.detail.trim_end(), self.reproduce).trim().to_owned()
     }
 }
 
-/// The line of the file that a failed run is shown at: that of the step that did not hold, or of the last one begun
-/// before the first thing was found.
+/// Returns the line at which a failed run is reported: that of the failed step, or of the last step before
+/// the first violation.
 pub fn place(report: &RunReport) -> usize {
     let failed = report.steps.iter().find(|s| s.held == Some(false));
     let found = report.violations.iter().find(|v| v.promised).or(report.violations.first());
@@ -83,7 +77,8 @@ fn line_at(report: &RunReport, seconds: f64) -> usize {
     begun.map_or(1, |step| step.line.max(1))
 }
 
-/// A run: a case for each step that checks something, one for what the checkers found, one for how it ended.
+/// Builds the suite of a run: a case for each step that checks something, one for the checkers, and one for
+/// any other failure.
 pub fn of_run(report: &RunReport, file: String) -> Suite {
     let mut name = report.scenario.clone();
     if let Some(variant) = &report.variant {
@@ -99,7 +94,8 @@ pub fn of_run(report: &RunReport, file: String) -> Suite {
     Suite { name, file, seconds: report.wall_seconds, cases }
 }
 
-/// A scenario that was not run, and why: an error at the line that the text names (`--> FILE:LINE:COLUMN`).
+/// Builds the suite of a scenario that could not be run: one error at the line given in the diagnostic (`-->
+/// FILE:LINE:COLUMN`).
 pub fn of_refusal(file: &str, why: &str) -> Suite {
     let place = why.lines().find_map(|line| line.trim_start().strip_prefix("--> "));
     let line = place.and_then(|place| place.rsplit(':').nth(1)).and_then(|line| line.parse().ok());
@@ -124,7 +120,7 @@ fn step(report: &RunReport, at: usize, step: &StepReport) -> Option<Case> {
     let text = if step.text.is_empty() { step.verb.word() } else { &step.text };
     let outcome = match step.held {
         Some(true) => Outcome::Passed,
-        None => Outcome::Skipped("a step before it did not hold".to_owned()),
+        None => Outcome::Skipped("an earlier step failed".to_owned()),
         Some(false) => Outcome::Failed(vec![Failure {
             rule: "expectation".to_owned(),
             error: false,
@@ -134,7 +130,7 @@ fn step(report: &RunReport, at: usize, step: &StepReport) -> Option<Case> {
             reproduce: report.reproduce.clone(),
         }]),
     };
-    // The place in the report tells repeated steps apart.
+    // The position in the report makes the names of repeated steps unique.
     Some(Case {
         name: format!("step {} #{at}: {text}", step.index),
         seconds: 0.0,
@@ -148,7 +144,7 @@ fn checkers(report: &RunReport) -> Case {
     let outcome = if failed {
         let mut failures: Vec<Failure> = report.violations.iter().map(|v| violation(report, v)).collect();
         if failures.is_empty() {
-            // What `finally` wants found was not.
+            // A violation that `finally` expects was not found.
             failures.push(whole(report));
         }
         Outcome::Failed(failures)
@@ -208,7 +204,7 @@ pub(crate) fn example() -> Suite {
     let cases = vec![
         case("step 1: expect", Outcome::Passed),
         case("checkers", Outcome::Failed(vec![failure.clone(), Failure { error: true, ..failure }])),
-        case("step 2: expect", Outcome::Skipped("a step before it did not hold".to_owned())),
+        case("step 2: expect", Outcome::Skipped("an earlier step failed".to_owned())),
     ];
     Suite { name: "a".to_owned(), file: "scenarios/a.json".to_owned(), seconds: 0.5, cases }
 }

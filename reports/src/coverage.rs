@@ -1,29 +1,29 @@
-//! How much of what can happen did: which kinds of domain events a run had, and how many states its cluster was in.
+//! Coverage of a run: the kinds of domain events that occurred and the number of distinct cluster states.
 //!
-//! States are counted by a HyperLogLog sketch (Flajolet et al., 2007) of 4,096 registers: so many runs as one likes are
-//! folded into 4 KiB, in any order and any grouping, and the count is within 2 % or so. A few are counted exactly but
-//! for the rare two that share a register.
+//! States are counted with a HyperLogLog sketch (Flajolet et al., 2007) of 4,096 registers. Any number of
+//! runs can be merged into 4 KiB, in any order and grouping, with an error of about 2%. Small counts are
+//! exact unless two states share a register.
 
 use std::collections::BTreeSet;
 
-/// Bits of a hash that choose a register.
+/// Number of hash bits that select a register.
 const BITS: u32 = 12;
 const REGISTERS: usize = 1 << BITS;
-/// Six bits a digit.
+/// Alphabet of the text encoding; each digit holds six bits.
 const DIGITS: &[u8; 64] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz-_";
 
-/// What a run reached.
+/// The coverage of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Coverage {
-    /// The names of the domain events, of nodes and clients.
+    /// Names of the domain events that nodes and clients emitted.
     pub events: BTreeSet<&'static str>,
-    /// The states that the cluster was in.
+    /// The distinct cluster states.
     pub states: Sketch,
-    /// Those of the scenario's `sometimes` that were not reached.
+    /// The scenario's `sometimes` conditions that were never reached.
     pub sometimes_missed: Vec<String>,
 }
 
-/// A set of hashes that forgets them and knows about how many there were.
+/// A HyperLogLog sketch, which estimates the number of distinct hashes.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Sketch {
     ranks: Box<[u8; REGISTERS]>,
@@ -42,38 +42,38 @@ impl std::fmt::Debug for Sketch {
 }
 
 impl Sketch {
-    /// Adds a hash, all bits of which are equally good.
+    /// Adds a hash, whose bits must be uniformly distributed.
     pub fn add(&mut self, hash: u64) {
         let register = (hash >> (64 - BITS)) as usize;
         let rank = ((hash << BITS) | (1 << (BITS - 1))).leading_zeros() as u8 + 1;
         self.ranks[register] = self.ranks[register].max(rank);
     }
 
-    /// Adds all that another one has seen.
+    /// Merges another sketch into this one.
     pub fn merge(&mut self, other: &Sketch) {
         for (rank, theirs) in self.ranks.iter_mut().zip(other.ranks.iter()) {
             *rank = (*rank).max(*theirs);
         }
     }
 
-    /// About how many different hashes were added.
+    /// Returns the estimated number of distinct hashes.
     pub fn count(&self) -> u64 {
         let m = REGISTERS as f64;
         let empty = self.ranks.iter().filter(|rank| **rank == 0).count() as f64;
         let harmonic: f64 = self.ranks.iter().map(|rank| (-f64::from(*rank)).exp2()).sum();
         let raw = 0.7213 / (1.0 + 1.079 / m) * m * m / harmonic;
-        // Few states leave registers empty, and the share of those says it better.
+        // For small counts, linear counting of the empty registers is more accurate.
         if raw <= 2.5 * m && empty > 0.0 { (m * (m / empty).ln()).round() as u64 } else { raw.round() as u64 }
     }
 
-    /// The registers that are not empty, three digits each: two say which, one what is in it.
+    /// Encodes each non-empty register as three digits: two for its index and one for its value.
     pub fn to_text(&self) -> String {
         let digit = |n: usize| char::from(DIGITS[n & 63]);
         let full = self.ranks.iter().enumerate().filter(|(_, rank)| **rank > 0);
         full.flat_map(|(at, rank)| [digit(at >> 6), digit(at), digit(usize::from(*rank))]).collect()
     }
 
-    /// Reads what [`Sketch::to_text`] wrote.
+    /// Parses the output of [`Sketch::to_text`].
     pub fn parse(text: &str) -> Option<Sketch> {
         let value = |digit: u8| DIGITS.iter().position(|d| *d == digit);
         let mut sketch = Sketch::default();
@@ -90,7 +90,7 @@ impl Sketch {
 mod tests {
     use super::*;
 
-    /// Hashes that are as good as drawn (SplitMix64).
+    /// Returns a well-mixed hash (SplitMix64).
     fn hash(n: u64) -> u64 {
         let mut z = n.wrapping_mul(0x9e37_79b9_7f4a_7c15);
         z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);

@@ -1,23 +1,22 @@
-//! Lines of the timeline that say nearly the same are folded: a broker that dies leads a hundred partitions, and two of
-//! them tell what becomes of all.
+//! Folds similar lines of the timeline. When a broker that leads a hundred partitions dies, two lines and a
+//! count are enough.
 
 use crate::{TimelineEntry, Tone};
 
-/// From this many lines alike on they are folded.
+/// Minimum number of similar lines that are folded.
 const MANY: usize = 4;
-/// So many of them are shown.
+/// Number of lines that are shown of a folded group.
 const SHOWN: usize = 2;
 
-/// What stands on the page, in its order.
+/// A line of the printed timeline.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Line<'a> {
-    /// A line as it is.
     Entry(&'a TimelineEntry),
-    /// So many more are like the one before.
+    /// The number of omitted entries that resemble the previous line, and the first of them.
     More(usize, &'a TimelineEntry),
 }
 
-/// The lines of a timeline.
+/// Returns the lines to print for a timeline.
 pub fn lines(timeline: &[TimelineEntry]) -> Vec<Line<'_>> {
     let together = |a: &TimelineEntry, b: &TimelineEntry| {
         told(a) && told(b) && a.who == b.who && (a.at_seconds - b.at_seconds).abs() < 0.0005
@@ -25,12 +24,12 @@ pub fn lines(timeline: &[TimelineEntry]) -> Vec<Line<'_>> {
     timeline.chunk_by(together).flat_map(folded).collect()
 }
 
-/// Whether it tells what happened, and is no step, note or output.
+/// True if the entry is an event, as opposed to a step, a note or command output.
 fn told(entry: &TimelineEntry) -> bool {
     matches!(entry.tone, Tone::Plain | Tone::Good | Tone::Bad)
 }
 
-/// Lines of one node and one instant, those alike together.
+/// Folds the entries of one node at one instant, grouping similar ones.
 fn folded(block: &[TimelineEntry]) -> Vec<Line<'_>> {
     let mut kinds: Vec<(String, Vec<&TimelineEntry>)> = Vec::new();
     for entry in block {
@@ -54,7 +53,8 @@ fn folded(block: &[TimelineEntry]) -> Vec<Line<'_>> {
     lines
 }
 
-/// The text without its numbers: lines of one shape differ in partitions, nodes and offsets.
+/// Returns `text` with its numbers masked. Lines with the same template differ only in partitions, nodes and
+/// offsets.
 fn shape(text: &str) -> String {
     let mut shape = String::with_capacity(text.len());
     for c in text.chars() {

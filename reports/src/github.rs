@@ -1,11 +1,12 @@
-//! GitHub's annotations: lines on standard output that its runner shows beside the file.
+//! GitHub Actions annotations: workflow commands on standard output that GitHub shows next to the scenario
+//! file.
 
 use std::fmt::Write;
 
 use crate::ci::{Outcome, Suite};
 use crate::plain::shown;
 
-/// A line for each failure.
+/// Returns one `::error` command per failure.
 pub fn annotations(suite: &Suite) -> String {
     let mut lines = String::new();
     for case in &suite.cases {
@@ -20,12 +21,12 @@ pub fn annotations(suite: &Suite) -> String {
     lines
 }
 
-/// As the runner's toolkit escapes what stands behind the second `::`.
+/// Escapes the message after the second `::`, as GitHub's toolkit does.
 fn data(text: &str) -> String {
     shown(text).replace('%', "%25").replace('\n', "%0A")
 }
 
-/// And what stands before it.
+/// Escapes the value of a property before the second `::`.
 fn property(text: &str) -> String {
     data(text).replace(':', "%3A").replace(',', "%2C")
 }

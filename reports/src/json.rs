@@ -287,7 +287,7 @@ fn partition(partition: &PartitionReport) -> Partition<'_> {
     }
 }
 
-/// Digits beyond what a reader uses would only differ for nothing.
+/// Rounds away digits that would only add noise when documents are compared.
 fn round(value: f64, digits: i32) -> f64 {
     let factor = 10f64.powi(digits);
     (value * factor).round() / factor

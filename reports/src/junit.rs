@@ -1,4 +1,4 @@
-//! JUnit's XML, as Jenkins, GitLab and others read it.
+//! JUnit XML, as read by Jenkins, GitLab and other CI systems.
 
 use std::time::Duration;
 
@@ -7,14 +7,14 @@ use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 use crate::ci::{Case, Outcome, Suite};
 use crate::plain::{line, shown};
 
-/// The document.
+/// Serializes the suite as a JUnit XML document.
 pub fn document(suite: &Suite) -> String {
     let mut report = Report::new("highwater");
     let mut tests = TestSuite::new(line(&suite.name));
     tests.set_time(duration(suite.seconds));
     tests.add_test_cases(suite.cases.iter().map(|c| case(suite, c)));
     report.add_test_suite(tests);
-    report.to_string().expect("text that was escaped")
+    report.to_string().expect("a report with escaped text always serializes")
 }
 
 fn duration(seconds: f64) -> Duration {
@@ -40,7 +40,7 @@ fn case(suite: &Suite, case: &Case) -> TestCase {
                 .iter()
                 .map(|f| format!("{}:{}: {}\n{}", suite.file, f.line, f.message, f.text()))
                 .collect();
-            // What XML forbids would be left out; it is shown instead.
+            // Characters that XML forbids would be dropped, so they are made visible instead.
             status.set_description(shown(&texts.join("\n\n")));
             status
         }
@@ -76,7 +76,7 @@ mod tests {
             r#"<error message="lost-write on purchases-0" type="lost-write">scenarios/a.json:12: lost-write on purchases-0"#,
             "shop-7 &lt;&amp;&gt; was acknowledged.",
             "Reproduce with: highwater run a.json --seed 7",
-            r#"<skipped message="a step before it did not hold"/>"#,
+            r#"<skipped message="an earlier step failed"/>"#,
         ] {
             assert!(text.contains(part), "{part} is not in\n{text}");
         }

@@ -1,8 +1,8 @@
-//! What a run found, as data, and how it is shown: to people in a terminal, to machines as JSON.
+//! The result of a run as data, and its output formats for terminals, scripts and CI systems.
 //!
-//! The simulator fills a [`RunReport`]; everything here only reads it. [`json::document`] prints the document that
-//! `highwater run --json` promises, [`terminal::render`] the page that a class is shown. [`ci`] is what a CI
-//! system is told, which [`junit`], [`github`] and [`sarif`] write in its forms.
+//! The simulator fills in a [`RunReport`], which this crate only reads. [`json::document`] builds the output
+//! of `highwater run --json` and [`terminal::render`] the human-readable report. [`ci`] turns a report into
+//! test cases, which [`junit`], [`github`] and [`sarif`] serialize.
 
 pub mod chart;
 pub mod ci;
@@ -24,27 +24,27 @@ pub use verb::VerbKind;
 /// The `who` of the timeline entries and decisive events that report a violation.
 pub const CHECKER: &str = "checker";
 
-/// How a run ended. An expectation that failed comes before a violation.
+/// The outcome of a run. A failed expectation takes precedence over a violation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Verdict {
-    /// Everything held.
+    /// All expectations held and no disallowed violation was found.
     Pass,
     /// An expectation did not hold.
     Expectation,
-    /// Something was found that `finally` does not allow.
+    /// A checker found something that `finally` does not allow.
     Violation,
     /// The cluster did not converge, or the run exceeded its limit.
     Liveness,
-    /// The run did not repeat itself.
+    /// Two runs with the same seed diverged.
     Nondeterministic,
     /// A node stopped on an assertion.
     Crash,
-    /// Somebody stopped it (^C).
+    /// The user stopped the run with ^C.
     Interrupted,
 }
 
 impl Verdict {
-    /// All that a run comes to by itself, in the order of their exit codes.
+    /// All verdicts except `Interrupted`, in the order of their exit codes.
     pub const ALL: [Verdict; 6] = [
         Verdict::Pass,
         Verdict::Expectation,
@@ -54,7 +54,7 @@ impl Verdict {
         Verdict::Crash,
     ];
 
-    /// The word in the JSON document.
+    /// Returns the verdict's name in the JSON document.
     pub fn word(self) -> &'static str {
         match self {
             Verdict::Pass => "pass",
@@ -67,7 +67,7 @@ impl Verdict {
         }
     }
 
-    /// The exit status that goes with it.
+    /// Returns the process exit code for the verdict.
     pub fn exit_code(self) -> u8 {
         match self {
             Verdict::Pass => 0,
@@ -81,193 +81,181 @@ impl Verdict {
     }
 }
 
-/// All that is told of a run.
+/// The complete result of a run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RunReport {
-    /// The file's name without `.json`.
+    /// The scenario's file name without `.json`.
     pub scenario: String,
-    /// The variant.
     pub variant: Option<String>,
-    /// The scenario's title.
     pub title: String,
-    /// The question that it answers.
+    /// The question that the scenario answers.
     pub about: Option<String>,
-    /// The seed.
     pub seed: u64,
-    /// `b3…`; empty if real nodes ran.
+    /// The run's digest (`b3…`); empty for real nodes.
     pub digest: String,
-    /// How it ended.
     pub verdict: Verdict,
-    /// Why, where the verdict is not `pass` and no violation says it: one sentence or a few lines.
+    /// The reason for a verdict other than `pass`, unless a violation explains it. One sentence or a few
+    /// lines.
     pub why: Option<String>,
-    /// Virtual time of the run.
+    /// Virtual duration of the run.
     pub virtual_seconds: f64,
-    /// Real time of the run.
+    /// Wall-clock duration of the run.
     pub wall_seconds: f64,
-    /// Things that happened.
+    /// Number of events processed.
     pub events: u64,
-    /// Frames delivered.
+    /// Number of frames delivered.
     pub frames: u64,
-    /// Bytes in them.
+    /// Total size of the delivered frames.
     pub frame_bytes: u64,
-    /// The steps, in order.
     pub steps: Vec<StepReport>,
-    /// What the checkers found.
     pub violations: Vec<ViolationReport>,
     /// By client name.
     pub clients: BTreeMap<String, ClientReport>,
-    /// By name, as far as a coordinator knew them at the end.
+    /// The groups that a coordinator knew at the end, by name.
     pub groups: BTreeMap<String, GroupReport>,
     /// Every effective option, by name.
     pub options: BTreeMap<String, String>,
-    /// What happened, for people.
+    /// The events of the run in human-readable form.
     pub timeline: Vec<TimelineEntry>,
-    /// How the partitions stand at the end.
+    /// The final state of the partitions.
     pub partitions: Vec<PartitionReport>,
-    /// What the run reached.
     pub coverage: coverage::Coverage,
-    /// Near misses in the file and the like.
+    /// Warnings about the scenario file, such as likely misspellings.
     pub warnings: Vec<String>,
-    /// One line that reproduces the run.
+    /// The command that reproduces the run.
     pub reproduce: String,
-    /// What chaos did, in order.
+    /// The steps that `chaos` generated, in order.
     pub schedule: Vec<ScheduledStep>,
 }
 
 impl RunReport {
-    /// Whether real nodes ran: no frames are counted then, and there is no digest, since no two such runs are the same.
+    /// True if the run used real nodes. Such a run has no frame counts, and no digest because it is not
+    /// repeatable.
     pub fn is_live(&self) -> bool {
         self.digest.is_empty()
     }
 }
 
-/// A step that chaos drew, as it would stand in a scenario file.
+/// A step generated by `chaos`, in the form of the scenario format.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ScheduledStep {
-    /// The place in the file's list of the `chaos` step that drew it.
+    /// Index of the generating `chaos` step in the file's list of steps.
     pub chaos: usize,
-    /// When, in virtual seconds since that step began; exact to the nanosecond.
+    /// Virtual seconds since the `chaos` step started; exact to the nanosecond.
     pub at_seconds: f64,
-    /// The step.
     pub step: serde_json::Value,
 }
 
-/// One step.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct StepReport {
-    /// Its place in the file.
+    /// Index of the step in the file.
     pub index: usize,
-    /// Its verb.
     pub verb: VerbKind,
-    /// When it ended, in virtual seconds.
+    /// Time at which the step ended, in virtual seconds.
     pub at_seconds: f64,
-    /// Whether it held; `None` if it was not run.
+    /// Whether the step succeeded; `None` if it was not run.
     pub held: Option<bool>,
-    /// What was found, or why it did not hold.
+    /// The observed state, or the reason for the failure.
     pub detail: String,
     /// A command's output.
     pub output: Option<CommandOutput>,
-    /// Its line in the file.
+    /// Line of the step in the file.
     pub line: usize,
-    /// In words, for the timeline.
+    /// Description for the timeline.
     pub text: String,
-    /// The note for the class.
+    /// The scenario's explanatory note on the step.
     pub note: Option<String>,
-    /// The heading above it.
+    /// The section heading above the step.
     pub section: Option<String>,
 }
 
-/// What a command printed.
+/// The output of a command.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct CommandOutput {
-    /// Standard output.
     pub stdout: String,
-    /// Standard error.
     pub stderr: String,
-    /// Exit status; absent while it runs on in the background.
+    /// Exit status; `None` while the command is running in the background.
     pub exit: Option<i32>,
 }
 
-/// Something that a checker found.
+/// A violation found by a checker.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct ViolationReport {
-    /// The checker.
+    /// Name of the checker.
     pub name: String,
-    /// Whether the configuration ruled it out.
+    /// True if the configuration guarantees that this cannot happen.
     pub promised: bool,
-    /// Why it was not promised.
+    /// The exemption, if the guarantee does not apply.
     pub reason: Option<String>,
     /// The events that show `reason` for the first of the records, as sentences.
     pub evidence: Option<String>,
-    /// When it was found, in virtual seconds.
+    /// Time of detection, in virtual seconds.
     pub at_seconds: f64,
-    /// A partition, a client, the quorum.
+    /// The affected partition or client, or the quorum.
     pub subject: String,
-    /// At most five sentences: message, offset, epoch, nodes.
+    /// At most five sentences that name the message, offset, epoch and nodes.
     pub explanation: String,
-    /// How many of the same kind on the same subject this one stands for.
+    /// Number of occurrences of this kind on this subject.
     pub count: u64,
-    /// The decisive events and a remedy, if they were looked for.
+    /// The key events and a remedy, if the violation was analyzed.
     pub story: Option<StoryReport>,
 }
 
-/// How it came to a violation.
+/// The explanation of a violation.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct StoryReport {
-    /// The decisive events, in the order of time.
+    /// The key events in chronological order.
     pub rows: Vec<StoryRow>,
-    /// What would have prevented it.
+    /// A change that would have prevented the violation.
     pub remedy: Option<RemedyReport>,
 }
 
-/// A decisive event.
+/// A key event in the explanation of a violation.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct StoryRow {
-    /// Virtual seconds.
     pub at_seconds: f64,
-    /// A node or a client.
+    /// The node or client concerned.
     pub who: String,
-    /// What happened.
     pub event: String,
     /// The offsets concerned; empty if there are none.
     pub offsets: String,
 }
 
-/// What would have prevented a violation.
+/// A change that would have prevented a violation.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct RemedyReport {
-    /// In words.
+    /// Description of the change.
     pub text: String,
-    /// What is set to what: `topic purchases: flush.messages=1`.
+    /// The changed settings, such as `topic purchases: flush.messages=1`.
     pub settings: Vec<String>,
-    /// Whether the same seed with these settings is free of the violation; absent if that was not tried.
+    /// Whether the violation disappears when the same seed runs with these settings; `None` if that was not
+    /// tried.
     pub helps: Option<bool>,
 }
 
-/// What a client did.
+/// Statistics of one client.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct ClientReport {
-    /// Messages made.
+    /// Messages produced.
     pub sent: u64,
-    /// Acknowledged.
     pub acked: u64,
-    /// Certainly not in a log.
+    /// Messages that were definitely not written.
     pub failed: u64,
-    /// Perhaps in a log.
+    /// Messages that may or may not have been written.
     pub indefinite: u64,
-    /// Acknowledged and gone.
+    /// Messages that were acknowledged and then lost.
     pub lost: u64,
     /// Copies beyond the first.
     pub duplicated: u64,
     /// Records received.
     pub received: u64,
-    /// Records whose processing was done.
+    /// Records that were fully processed.
     pub processed: u64,
     /// Transactions committed.
     pub committed: u64,
     /// Transactions aborted.
     pub aborted: u64,
-    /// Kafka's name of the last refused attempt.
+    /// Kafka's name for the error of the last failed attempt.
     pub last_error: Option<String>,
     /// Median, 99th percentile and highest latency of acknowledgements, in milliseconds.
     pub latency_ms: Option<[f64; 3]>,
@@ -275,72 +263,67 @@ pub struct ClientReport {
     pub acked_each_second: Vec<u64>,
 }
 
-/// How a consumer group stands, and what it did.
+/// The final state and statistics of a consumer group.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct GroupReport {
-    /// Kafka's name of its state.
+    /// Kafka's name for the group state.
     pub state: String,
-    /// How many members it has.
     pub members: u64,
-    /// Generations since it was made.
+    /// Number of generations since the group was created.
     pub rebalances: u64,
     /// Committed offsets by partition.
     pub committed: BTreeMap<String, i64>,
-    /// Records up to the high watermarks that were not committed, if the partitions' leaders could tell.
+    /// Records between the committed offsets and the high watermarks; `None` if a partition's leader is
+    /// unavailable.
     pub lag: Option<i64>,
     /// Records processed.
     pub processed: u64,
-    /// Records processed again.
+    /// Records processed more than once.
     pub reprocessed: u64,
-    /// Records below the committed offsets that it should have processed and did not, if the partitions' leaders could
-    /// tell.
+    /// Records below the committed offsets that the group should have processed but did not; `None` if a
+    /// partition's leader is unavailable.
     pub missed: Option<u64>,
 }
 
 /// A line of the timeline.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TimelineEntry {
-    /// Virtual seconds.
     pub at_seconds: f64,
-    /// A node, a client, `step 3`.
+    /// The source of the entry: a node, a client or a step (`step 3`).
     pub who: String,
-    /// What happened.
     pub text: String,
-    /// What kind of line it is.
     pub tone: Tone,
 }
 
-/// What kind of line it is: what a terminal paints differently.
+/// The kind of a timeline entry, which determines its style in a terminal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tone {
     /// A step of the scenario.
     Step,
-    /// A note for the class.
+    /// An explanatory note from the scenario.
     Note,
     /// A heading.
     Section,
     /// A line that a command printed.
     Output,
-    /// Something went on as it should.
+    /// A routine event.
     Plain,
-    /// Something got better: a leader elected, an ISR grown.
+    /// An improvement, such as a leader election or an ISR expansion.
     Good,
-    /// Something got worse: fenced, shrunk, refused.
+    /// A degradation, such as a fenced broker, an ISR shrink or a rejected request.
     Bad,
 }
 
-/// How a partition stands.
+/// The state of a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionReport {
-    /// `purchases-0`
+    /// Topic and index, such as `purchases-0`.
     pub partition: String,
-    /// `none` is absent.
+    /// `None` if the partition has no leader.
     pub leader: Option<i32>,
-    /// The leader epoch.
     pub leader_epoch: i32,
     /// In assignment order.
     pub replicas: Vec<i32>,
-    /// In sync.
     pub isr: Vec<i32>,
     /// Eligible leader replicas.
     pub elr: Vec<i32>,

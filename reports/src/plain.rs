@@ -1,10 +1,10 @@
-//! Text that stays text. Names, notes and what commands print come from files and from records, and may hold what a
-//! terminal or a CI system would obey: escape sequences, marks that turn the direction of writing, GitHub's commands.
-//! Here it is made visible instead.
+//! Sanitizes untrusted text. Names, notes and command output come from files and records, and may contain
+//! escape sequences, bidirectional control characters or GitHub workflow commands. These are made visible, so
+//! that terminals and CI systems do not interpret them.
 
 use std::borrow::Cow;
 
-/// The text with a visible sign in place of each character that a terminal obeys or hides. Line breaks stay.
+/// Replaces each character that a terminal would interpret or hide with a visible symbol. Newlines are kept.
 pub fn shown(text: &str) -> Cow<'_, str> {
     if text.chars().all(|c| sign(c).is_none()) {
         return Cow::Borrowed(text);
@@ -13,7 +13,7 @@ pub fn shown(text: &str) -> Cow<'_, str> {
     let mut chars = text.chars().peekable();
     while let Some(c) = chars.next() {
         match sign(c) {
-            // Only the line break is left of Windows's line ends.
+            // CRLF becomes LF.
             Some(_) if c == '\r' && chars.peek() == Some(&'\n') => {}
             Some(sign) => shown.push_str(sign.encode_utf8(&mut [0; 4])),
             None => shown.push(c),
@@ -22,7 +22,7 @@ pub fn shown(text: &str) -> Cow<'_, str> {
     Cow::Owned(shown)
 }
 
-/// The same on one line: line breaks are shown as well.
+/// Like [`sanitize`], but also replaces newlines.
 pub fn line(text: &str) -> Cow<'_, str> {
     match shown(text) {
         shown if shown.contains('\n') => Cow::Owned(shown.replace('\n', "\u{240a}")),
@@ -30,15 +30,15 @@ pub fn line(text: &str) -> Cow<'_, str> {
     }
 }
 
-/// What stands in place of a character that is not shown as itself.
+/// Returns the replacement for a character that must not be printed as is.
 fn sign(c: char) -> Option<char> {
     match c {
         '\n' => None,
         '\t' => Some(' '),
-        // Unicode has a picture of each of these.
+        // Unicode has a control picture for each of these.
         '\0'..='\u{1f}' => char::from_u32(0x2400 + u32::from(c)),
         '\u{7f}' => Some('\u{2421}'),
-        // Eight-bit controls, what turns the direction of writing, and what XML forbids.
+        // C1 controls, bidirectional controls, and characters that XML forbids.
         '\u{80}'..='\u{9f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{fffe}' | '\u{ffff}' => {
             Some('\u{fffd}')
         }
@@ -46,8 +46,7 @@ fn sign(c: char) -> Option<char> {
     }
 }
 
-/// A page as it may be printed where a CI system listens: no line begins with `::`, and none has `##[`, by which GitHub's
-/// runner knows its commands. A backslash comes between.
+/// Defuses GitHub workflow commands by inserting a backslash before a leading `::` and into `##[`.
 pub fn unheard(page: &str) -> Cow<'_, str> {
     if !page.contains("::") && !page.contains("##[") {
         return Cow::Borrowed(page);
@@ -65,7 +64,7 @@ pub fn unheard(page: &str) -> Cow<'_, str> {
     Cow::Owned(heard)
 }
 
-/// Where a line's text begins, behind blanks and styles.
+/// Returns the offset of a line's text after leading whitespace and ANSI styles.
 fn text_begins(line: &str) -> usize {
     let mut rest = line;
     loop {

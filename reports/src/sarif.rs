@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::ci::{Failure, Outcome, Suite};
 use crate::plain::shown;
 
-/// The document: a run of the tool, a rule for each kind of failure, a result for each failure.
+/// Builds the document: one tool run, with a rule for each kind of failure and a result for each failure.
 pub fn document(suite: &Suite, version: &str) -> Value {
     let failures = suite.cases.iter().flat_map(|case| match &case.outcome {
         Outcome::Failed(failures) => failures.as_slice(),
@@ -33,12 +33,12 @@ fn describe(rule: &str) -> String {
     match rule {
         "expectation" => "An expectation of the scenario did not hold".to_owned(),
         "liveness" => "The cluster did not converge".to_owned(),
-        "nondeterministic" => "The run did not repeat itself".to_owned(),
+        "nondeterministic" => "Two runs with the same seed diverged".to_owned(),
         "crash" => "A node stopped on an assertion".to_owned(),
-        "violation" => "What the checkers found is not what the scenario says".to_owned(),
-        "unfinished" => "A sweep ended before all of its runs were made".to_owned(),
+        "violation" => "The checkers' findings differ from what the scenario expects".to_owned(),
+        "unfinished" => "A sweep ended before all of its runs were complete".to_owned(),
         "sweep" => "Some runs of a sweep did not pass".to_owned(),
-        checker => format!("The checker {checker} found something"),
+        checker => format!("The checker {checker} found a violation"),
     }
 }
 
@@ -56,7 +56,7 @@ fn result(suite: &Suite, failure: &Failure) -> Value {
     })
 }
 
-/// A path as a relative reference (RFC 3986): what may not stand in one is escaped.
+/// Percent-encodes a path as a relative reference (RFC 3986).
 fn uri(path: &str) -> String {
     let plain = |b: u8| b.is_ascii_alphanumeric() || b"/-._~".contains(&b);
     path.bytes().map(|b| if plain(b) { char::from(b).to_string() } else { format!("%{b:02X}") }).collect()

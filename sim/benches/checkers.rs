@@ -1,7 +1,8 @@
-//! What the checkers cost: the reference failover and minutes of chaos with all of them, and with none.
+//! Measures the overhead of the checkers: runs the reference failover and several minutes of chaos, with all
+//! checkers and with none.
 //!
-//! Both run in this process, one after the other, so that what else the machine does strikes both alike; time is
-//! processor time, the best of several. `cargo bench -p highwater-sim --bench checkers`.
+//! Both configurations run back to back in this process, so that other load on the machine affects them
+//! equally. The result is the best CPU time of several runs. `cargo bench -p highwater-sim --bench checkers`.
 
 use std::path::Path;
 use std::time::Duration;
@@ -12,12 +13,12 @@ use sim::scenario::{Scenario, load};
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// All checkers together may take so much of a run's time.
+/// Maximum share of a run's time that all checkers together may take.
 const BUDGET: f64 = 0.25;
-/// Each seed of chaos has its own cluster and faults: so many are summed.
+/// Number of chaos seeds to sum over, since each seed has a different cluster and different faults.
 const CHAOTIC: u64 = 8;
 
-/// What is measured: its name, its scenario, its seeds, and how often each is run.
+/// Returns the name, scenario, seeds and number of repetitions of each benchmark case.
 fn cases() -> Vec<(&'static str, Scenario, Vec<u64>, usize)> {
     let scenario = |path: &str, variant| {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios").join(path);
@@ -32,7 +33,7 @@ fn cases() -> Vec<(&'static str, Scenario, Vec<u64>, usize)> {
     ]
 }
 
-/// The least time that a run took with all checkers, and with none.
+/// Returns the best time of a run with all checkers, and with none.
 fn measure(scenario: &Scenario, seed: u64, repeated: usize) -> (Duration, Duration) {
     let timed = |checked: bool| {
         let options = RunOptions { skip_checkers: !checked, ..RunOptions::of_seed(seed) };

@@ -1,8 +1,9 @@
-//! What a rebalance of a large group costs: 200 members share 1,000 partitions, one dies, and they share them again.
+//! Measures a rebalance of a large group: 200 members share 1,000 partitions, one member dies, and the
+//! partitions are reassigned.
 //!
-//! A step is one input of one state machine, with all that follows from it there: no coordinator, assignor or member
-//! may take longer than 50 ms for one. It is measured in processor time, in the
-//! runtime that leaves the clocks of the C library alone.
+//! A step is the handling of one input by one state machine. No coordinator, assignor or member may take more
+//! than 50 ms for a step. Steps are measured in CPU time, using the runtime that does not intercept the C
+//! library's clocks.
 //!
 //! `cargo bench -p highwater-sim --bench large_group`.
 use std::path::Path;
@@ -19,16 +20,17 @@ use wire::drive::Nanos;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const SEED: u64 = 1;
-/// A first generation, the death of a member (its session is 45 s), and another generation.
+/// Time allowed for the first generation, and for the one that follows a member's death (the session timeout
+/// is 45 s).
 const STEADY: Nanos = Nanos::from_secs(20);
 const REBALANCED: Nanos = Nanos::from_secs(60);
 
-/// How long this process has computed.
+/// Returns the CPU time used by this process.
 fn processor_time() -> Duration {
     cpu_time::ProcessTime::now().as_duration()
 }
 
-/// The longest step until `span` has passed, and how many there were.
+/// Runs for `span`, and returns the duration of the longest step and the number of steps.
 fn longest(stage: &mut world::Stage, span: Nanos) -> Result<(Duration, u64), RunFailure> {
     let until = stage.world().now() + span;
     let (mut longest, mut steps) = (Duration::ZERO, 0);

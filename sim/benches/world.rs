@@ -1,5 +1,5 @@
-//! What a delivered frame costs in the world, all in (link, agenda, madsim, digest), without the work of a node; beside a
-//! bare binary heap in the same run, since machines differ.
+//! Measures the simulator's total cost per delivered frame (link, event queue, madsim, digest), excluding the
+//! work of a node. A bare binary heap is measured in the same run as a baseline, since machines differ.
 //!
 //! `cargo bench -p highwater-sim --bench world`
 
@@ -23,11 +23,11 @@ const PAIRS: usize = 8;
 const IN_FLIGHT: usize = 4;
 const FRAMES: u64 = 2_000_000;
 
-/// Answers each frame with one that was made beforehand.
+/// Replies to each frame with a prebuilt frame.
 #[derive(Clone)]
 struct Player {
     frame: Rope,
-    /// Whom to connect to.
+    /// Peer to connect to; `None` on the accepting side.
     to: Option<Endpoint>,
     begun: bool,
 }
@@ -42,7 +42,7 @@ impl Machine for Player {
             Input::Timer => {
                 self.begun = true;
                 let conn = out.next_conn();
-                let to = self.to.clone().expect("only who connects has a timer");
+                let to = self.to.clone().expect("only the connecting side has a timer");
                 out.items.push(Output::Connect { conn, to });
             }
             Input::Connected { conn } => {
@@ -73,14 +73,14 @@ impl Machine for Player {
     }
 }
 
-/// The processor time of the whole process: other work on the machine does not count.
+/// Measures `work` in CPU time of the whole process, so that other load on the machine does not count.
 fn nanos(work: impl FnOnce()) -> f64 {
     let start = cpu_time::ProcessTime::now();
     work();
     start.elapsed().as_nanos() as f64
 }
 
-/// A frame's way through the world, in nanoseconds.
+/// Returns the cost of delivering one frame, in nanoseconds.
 fn world(payload: usize, cost: WorkCost) -> f64 {
     let mut world = World::new(WorldSpec { seed: 7, ..WorldSpec::default() });
     let mut bytes = (payload as u32).to_be_bytes().to_vec();
@@ -106,26 +106,26 @@ fn world(payload: usize, cost: WorkCost) -> f64 {
     let taken = nanos(|| {
         let (world, ()) = run(world, async move |stage| {
             for proc in procs {
-                stage.start(proc).await.expect("it is down");
+                stage.start(proc).await.expect("the process has not been started yet");
             }
             while stage.world().counts().frames < FRAMES {
-                stage.step().expect("players play on");
+                stage.step().expect("the processes exchange frames forever");
             }
         })
-        .expect("the world holds");
+        .expect("the simulation does not fail");
         frames = world.counts().frames;
     });
     taken / frames as f64
 }
 
-/// A bare binary heap that pops the next event and pushes another, in nanoseconds an event.
+/// Returns the cost of one pop and one push on a bare binary heap, in nanoseconds.
 fn bare_heap(pending: u64) -> f64 {
     let mut heap: BinaryHeap<Reverse<(SimTime, u64)>> =
         (0..pending).map(|i| Reverse((SimTime(i * 977), i))).collect();
     let mut random = 88_172_645_463_325_252u64;
     let taken = nanos(|| {
         for seq in pending..pending + FRAMES {
-            let Reverse((at, what)) = heap.pop().expect("it never empties");
+            let Reverse((at, what)) = heap.pop().expect("every pop is followed by a push");
             black_box(what);
             random ^= random << 13;
             random ^= random >> 7;
@@ -147,7 +147,7 @@ fn main() {
         ("frame of 1 KiB", |_| world(1_024, WorkCost::NODE)),
         ("frame of 16 KiB", |_| world(16_384, WorkCost::NODE)),
     ];
-    // `cargo bench … -- "100 B"` measures the cases whose names contain that.
+    // `cargo bench … -- "100 B"` runs only the cases whose names contain that text.
     let wanted = std::env::args().skip(1).find(|arg| !arg.starts_with('-')).unwrap_or_default();
     let mut heap = None;
     for (name, measure) in cases.into_iter().filter(|(name, _)| name.contains(&wanted)) {

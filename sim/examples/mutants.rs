@@ -1,11 +1,11 @@
-//! Looks for each mutant by blind exploration, and writes what was found into `docs/mutants.md`.
+//! Searches for each mutant by undirected exploration, and writes the results to `docs/mutants.md`.
 //!
 //! `cargo run --release -p highwater-sim --example mutants -- [--budget SECONDS] [--jobs N] [--write] [--silence SEEDS]
 //! [NAME …]`
 //!
-//! The scenarios in `scenarios/explore` are swept from seed 1 on, in turn, until the checker named for the mutant in
-//! `sim/src/mutants/catalogue.rs` has fired, or the budget is used up. With `--silence` the scenarios are swept over the
-//! seeds from 1 to that one without a mutant, and nothing may be found.
+//! The scenarios in `scenarios/explore` are swept in turn, starting at seed 1, until the mutant's checker
+//! (see `sim/src/mutants/catalogue.rs`) fires or the budget is used up. With `--silence N`, the scenarios are
+//! swept over seeds 1 to N without a mutant, and no checker may fire.
 #![cfg(feature = "mutants")]
 
 use std::process::ExitCode;
@@ -18,7 +18,7 @@ fn main() -> ExitCode {
     let mut silence = None;
     let mut args = std::env::args().skip(1);
     while let Some(arg) = args.next() {
-        let mut number = || args.next().and_then(|n| n.parse::<f64>().ok()).expect("a number follows");
+        let mut number = || args.next().and_then(|n| n.parse::<f64>().ok()).expect("the option is followed by a number");
         match arg.as_str() {
             "--budget" => budget = number(),
             "--jobs" => jobs = number() as usize,
@@ -31,7 +31,7 @@ fn main() -> ExitCode {
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
         let loud = hunt::silence(&names, seeds, jobs);
         loud.iter().for_each(|line| println!("{line}"));
-        println!("{} runs found something without a mutant", loud.len());
+        println!("{} runs reported a violation without a mutant", loud.len());
         return ExitCode::from(u8::from(!loud.is_empty()));
     }
     let wanted = Mutant::all().filter(|m| match names.is_empty() {
@@ -48,7 +48,7 @@ fn main() -> ExitCode {
         found.push(result);
     }
     if write {
-        let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the workspace");
+        let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the crate directory is inside the workspace");
         std::fs::write(root.join("docs/mutants.md"), hunt::document(&found))
             .expect("docs/mutants.md can be written");
     }

@@ -1,4 +1,4 @@
-//! Runs one scenario once, and does nothing else: what a profiler is put around.
+//! Runs one scenario once and does nothing else. Meant as a target for profilers.
 //!
 //! `cargo build --profile bench -p highwater-sim --example one_run`, then
 //! `valgrind --tool=callgrind target/release/examples/one_run SCENARIO [VARIANT] [--seed SEED]`
@@ -20,8 +20,8 @@ fn main() {
         None => 1,
     };
     let path = args.first().expect("the first argument is a scenario file");
-    let sheet = load(Path::new(path)).expect("a scenario that can be read");
-    let scenario = sheet.variant(args.get(1).map(String::as_str)).expect("one of its variants");
-    let outcome = run(&scenario, &RunOptions::of_seed(seed)).expect("it runs");
+    let sheet = load(Path::new(path)).expect("the scenario file is valid");
+    let scenario = sheet.variant(args.get(1).map(String::as_str)).expect("the scenario has this variant");
+    let outcome = run(&scenario, &RunOptions::of_seed(seed)).expect("the scenario can be run");
     println!("{} {} frames {}", outcome.report.verdict.word(), outcome.report.frames, outcome.report.digest);
 }

@@ -1,21 +1,22 @@
-//! The checkers by name, in one place: what a run can find.
+//! The list of all checkers and their names.
 //!
-//! A [`Checker`] is what code speaks of; its name is what scenarios, reports and JSON use, and does not change. Whoever
-//! matches on it (what allows it, how it is explained) is asked by the compiler about a new one.
+//! Code refers to a checker by its [`Checker`] variant. Scenarios, reports and JSON use its name, which is
+//! stable. Exhaustive matches on the enum (exemptions, explanations) make the compiler point out what a new
+//! checker needs.
 
 macro_rules! checkers {
     ($($(#[$doc:meta])* $checker:ident = $name:literal,)*) => {
-        /// A checker: what it looks for stands in the file that has it.
+        /// Identifies a checker. The module that implements it documents the details.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum Checker {
             $($(#[$doc])* $checker,)*
         }
 
         impl Checker {
-            /// All of them, in the order in which they are told.
+            /// All checkers, in reporting order.
             pub const ALL: &[Checker] = &[$(Checker::$checker,)*];
 
-            /// The name that scenarios and reports use.
+            /// Returns the name that scenarios and reports use.
             pub const fn name(self) -> &'static str {
                 match self {
                     $(Checker::$checker => $name,)*
@@ -26,87 +27,87 @@ macro_rules! checkers {
 }
 
 checkers! {
-    /// Two batches with one offset and leader epoch are the same.
+    /// Two batches with the same offset and leader epoch are identical.
     LogMatching = "LogMatching",
     /// A new leader has every committed record.
     LeaderCompleteness = "LeaderCompleteness",
-    /// Every committed record lies in some log.
+    /// Every committed record is in at least one log.
     NoCommittedRecordLost = "NoCommittedRecordLost",
-    /// The ISR has everything below the high watermark.
+    /// Every ISR member has all records below the high watermark.
     StrongIsr = "StrongIsr",
     /// A leader is in the ISR.
     LeaderInIsr = "LeaderInIsr",
-    /// Nobody joins an ISR while it is fenced.
+    /// No broker joins an ISR while it is fenced.
     EligibleIsr = "EligibleIsr",
-    /// Who died without a goodbye comes back into no ISR.
+    /// After an unclean shutdown, a broker is in no ISR when it registers again.
     UncleanShutdownLeavesIsr = "UncleanShutdownLeavesIsr",
-    /// Whoever may be elected has every committed record.
+    /// Every replica that may be elected has every committed record.
     LeaderCandidateCompleteness = "LeaderCandidateCompleteness",
-    /// A leader commits nothing without those who may be elected.
+    /// A leader commits nothing without the replicas that may be elected.
     ReplicationQuorumSuperset = "ReplicationQuorumSuperset",
-    /// A high watermark lies in its log, and a leader's does not go back.
+    /// A high watermark is within its log, and a leader's never decreases.
     ValidHighWatermark = "ValidHighWatermark",
-    /// What was read stays where it was read.
+    /// A record that was read stays at its offset.
     ConsistentRead = "ConsistentRead",
-    /// One leader in a leader epoch.
+    /// There is at most one leader in a leader epoch.
     SingleLeaderPerEpoch = "SingleLeaderPerEpoch",
-    /// Epochs of a partition do not go back.
+    /// The epochs of a partition never decrease.
     MonotonicEpoch = "MonotonicEpoch",
-    /// Each batch of a producer continues its last one.
+    /// Each batch of a producer continues the sequence of its previous one.
     ContiguousSequences = "ContiguousSequences",
-    /// Nobody writes with an epoch that was fenced.
+    /// No producer writes with a fenced epoch.
     NoZombieWrites = "NoZombieWrites",
-    /// What was synced outlives a power loss.
+    /// Synced records survive a power loss.
     SyncedSurvivesPowerLoss = "SyncedSurvivesPowerLoss",
-    /// What was appended outlives the process.
+    /// Appended records survive a process crash.
     RecoveryKeepsPromised = "RecoveryKeepsPromised",
-    /// The mark of a clean shutdown holds for one start.
+    /// The clean shutdown marker is valid for only one start.
     CleanMarkHoldsOnce = "CleanMarkHoldsOnce",
-    /// One leader in an epoch of the quorum.
+    /// There is at most one leader in an epoch of the quorum.
     ElectionSafety = "ElectionSafety",
-    /// One vote for each voter in an epoch.
+    /// A voter votes for at most one candidate in an epoch.
     OneVotePerEpoch = "OneVotePerEpoch",
     /// A leader of the quorum commits a record of its own epoch first.
     OwnEpochFirst = "OwnEpochFirst",
-    /// Nobody asks for votes before it was told that it could win.
+    /// A candidate requests votes only after it has received a pre-vote.
     PreVoteBeforeVote = "PreVoteBeforeVote",
-    /// Two metadata batches with one offset and epoch are the same.
+    /// Two metadata batches with the same offset and epoch are identical.
     MetadataLogMatching = "MetadataLogMatching",
-    /// What the quorum commits is durable on enough voters.
+    /// Committed metadata is durable on a majority of the voters.
     FlushedBeforeCounted = "FlushedBeforeCounted",
-    /// Committed metadata stays.
+    /// Committed metadata is never lost.
     CommittedMetadataNeverLost = "CommittedMetadataNeverLost",
-    /// One owner of a partition in a generation of a group.
+    /// A partition has at most one owner in a generation of a group.
     SingleOwnerPerGeneration = "SingleOwnerPerGeneration",
-    /// A group's offsets do not go back.
+    /// A group's committed offsets never decrease.
     CommittedOffsetMonotonic = "CommittedOffsetMonotonic",
-    /// What is consumed in a committed transaction is consumed in one only.
+    /// A record is consumed in at most one committed transaction.
     ExactlyOnce = "ExactlyOnce",
     /// A transaction that no coordinator will end.
     HangingTransaction = "HangingTransaction",
     /// A record of an aborted transaction was read.
     AbortedRead = "G1a",
-    /// Who reads committed transactions got a record before its transaction was decided.
+    /// A `read_committed` consumer received a record before its transaction was decided.
     ReadCommitted = "ReadCommitted",
-    /// A program read what its own open transaction had written.
+    /// A client read a record of its own open transaction.
     PrecommittedRead = "precommitted-read",
-    /// A transaction is there in part.
+    /// Only part of a transaction is visible.
     TornTransaction = "torn-transaction",
     /// One offset held two messages.
     InconsistentOffsets = "inconsistent-offsets",
-    /// In the log more than once.
+    /// A message is in the log more than once.
     Duplicate = "duplicate",
-    /// Acknowledged, and gone.
+    /// An acknowledged message is lost.
     LostWrite = "lost-write",
-    /// Acknowledged, and nobody could read that far.
+    /// An acknowledged message is beyond the end of the final read.
     Unseen = "unseen",
-    /// A consumer went on behind records that it had not got.
+    /// A consumer skipped records between two polls.
     PollSkip = "poll-skip",
-    /// A consumer went back.
+    /// A consumer's position went back between two polls.
     NonmonotonicPoll = "nonmonotonic-poll",
-    /// A gap within one poll.
+    /// A consumer skipped records within one poll.
     IntPollSkip = "int-poll-skip",
-    /// A step back within one poll.
+    /// Offsets went back within one poll.
     IntNonmonotonicPoll = "int-nonmonotonic-poll",
     /// A producer's messages are not in the order in which it sent them.
     NonmonotonicSend = "nonmonotonic-send",
@@ -126,7 +127,7 @@ pub const HISTORY_ANOMALIES: &[(&str, &str)] = &[
     ("G1c", "operations wrote and read each other's values in a cycle"),
     ("G1c-realtime", "operations wrote and read each other's values in a cycle that goes back in time"),
     ("duplicate", "a value is at several offsets"),
-    ("empty-transaction-graph", "no operation depends on another, so nothing was judged"),
+    ("empty-transaction-graph", "no operation depends on another, so nothing was checked"),
     ("inconsistent-offsets", "one offset held several values"),
     ("int-nonmonotonic-poll", "one operation polled a key's values in the wrong order"),
     ("int-nonmonotonic-send", "one operation's sends to a key are in the wrong order in the log"),

@@ -1,9 +1,9 @@
-//! What a run reached: the kinds of its domain events, and the states that its cluster was in.
+//! Coverage of a run: the kinds of domain events that occurred, and the cluster states that were reached.
 //!
-//! A state is what an engineer would draw on a board: who leads each partition, how many are in sync and eligible, who
-//! leads the quorum, who is fenced or down, how far each group and each transaction is. Epochs and offsets are not part
-//! of it, or no state would ever come again. Each thing has a hash; the state's is the exclusive or of them all, so
-//! that a change costs the same however large the cluster is.
+//! A state is an abstraction of the cluster: each partition's leader and its ISR and ELR sizes, the quorum
+//! leader, the fenced and stopped nodes, and the phase of each group and transaction. Epochs and offsets are
+//! left out, or no state would ever recur. The hash of a state is the XOR of the hashes of its components, so
+//! an update takes the same time however large the cluster is.
 
 use std::collections::BTreeMap;
 
@@ -15,14 +15,15 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::world::ProcEvent;
 
-/// Slots of the names that came last.
+/// Size of the cache of recently seen event names.
 const RECENT: usize = 64;
 
 /// Folds events into a [`coverage::Coverage`].
 #[derive(Clone, Debug)]
 pub struct Coverage {
     reached: coverage::Coverage,
-    /// Addresses of names that are in the set already: most events are of few kinds.
+    /// Addresses of names that are already in the set. This cache pays off because most events are of a few
+    /// kinds.
     recent: [usize; RECENT],
     things: BTreeMap<u64, u64>,
     state: u64,
@@ -39,7 +40,7 @@ impl Default for Coverage {
     }
 }
 
-/// All names that can be reached, sorted.
+/// Returns the names of all event kinds, sorted.
 pub fn kinds() -> Vec<&'static str> {
     let mut kinds: Vec<&'static str> = [Event::VARIANTS, ClientEvent::VARIANTS].concat();
     kinds.sort_unstable();
@@ -48,7 +49,7 @@ pub fn kinds() -> Vec<&'static str> {
 }
 
 impl Coverage {
-    /// What was reached, and which of a scenario's `sometimes` was not.
+    /// Returns the coverage so far, including the entries of a scenario's `sometimes` that were not reached.
     pub fn report(&self, sometimes: &[String]) -> coverage::Coverage {
         let missed = sometimes.iter().filter(|name| !self.reached.events.contains(name.as_str()));
         coverage::Coverage { sometimes_missed: missed.cloned().collect(), ..self.reached.clone() }
@@ -64,7 +65,7 @@ impl Coverage {
         }
     }
 
-    /// Something has another value now.
+    /// Sets one component of the state, and records the new state if it changed.
     fn thing(&mut self, key: u64, value: u64) {
         let new = xxh3_64(&[key.to_le_bytes(), value.to_le_bytes()].concat());
         let old = self.things.insert(key, new).unwrap_or(0);
@@ -74,7 +75,6 @@ impl Coverage {
         }
     }
 
-    /// A node told something.
     pub fn node(&mut self, id: i32, event: &Event) {
         self.kind(event.into());
         let of = |what: &str, id: i32| xxh3_64(format!("{what} {id}").as_bytes());
@@ -107,12 +107,11 @@ impl Coverage {
         }
     }
 
-    /// A client told something.
     pub fn client(&mut self, event: &ClientEvent) {
         self.kind(event.into());
     }
 
-    /// A process came or went.
+    /// Records the start or exit of a process.
     pub fn process(&mut self, name: &str, event: &ProcEvent) {
         let up = u64::from(matches!(event, ProcEvent::Started { .. }));
         self.thing(xxh3_64(format!("process {name}").as_bytes()), up);
@@ -140,7 +139,7 @@ mod tests {
         let report = coverage.report(&wanted);
         assert_eq!(report.events.into_iter().collect::<Vec<_>>(), ["BrokerFenced", "BrokerUnfenced"]);
         assert_eq!(report.sometimes_missed, ["LogTruncated"]);
-        // 1; 1 and 2; 1 with 2 served again; both served again; and 1 again with 2 served before.
+        // The fenced sets are {1}, {1, 2}, {1} after 2 is unfenced, {}, and {1} again.
         assert!((4..=5).contains(&report.states.count()), "{:?}", report.states);
     }
 

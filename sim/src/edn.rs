@@ -1,39 +1,38 @@
-//! EDN, the notation of Clojure's data: a reader with the place of every form.
+//! Parser for EDN, Clojure's data notation, that records the source span of every form.
 //!
-//! [`Forms`] gives the forms of a text one after the other, so that a long file is never in memory as a tree. It takes
-//! everything that <https://github.com/edn-format/edn> has: comments, discards (`#_`), commas as spaces, tags, numbers
-//! with suffixes. What it cannot read is a [`Problem`] with its place; nothing panics, and how deep forms may lie in each
-//! other is bounded, so that no text can exhaust the stack.
+//! [`Forms`] yields the top-level forms one at a time, so a long file is never held in memory as a tree. It
+//! accepts all of <https://github.com/edn-format/edn>: comments, discards (`#_`), commas as whitespace, tags,
+//! and numbers with suffixes. Invalid input yields a `Diagnostic` and never a panic. Nesting depth is
+//! limited, so no input can overflow the stack.
 
 use std::fmt::Write;
 use std::ops::Range;
 
 use crate::problem::Problem;
 
-/// Forms that lie deeper in others than this are refused: nothing that anybody writes by hand or by program comes near.
+/// Maximum nesting depth of forms. Real input, whether handwritten or generated, stays far below it.
 pub const DEEPEST: usize = 64;
 
-/// A form and where it stands, in bytes.
+/// A form with its source span.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Node<'t> {
-    /// From its first byte to behind its last.
+    /// Byte range in the source text.
     pub span: Range<usize>,
-    /// What it is.
     pub form: Form<'t>,
 }
 
-/// What a form is.
+/// An EDN value.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Form<'t> {
     /// `nil`.
     Nil,
     /// `true` or `false`.
     Bool(bool),
-    /// A whole number of 64 bits; the suffix `N` is allowed.
+    /// A 64-bit integer; the suffix `N` is allowed.
     Integer(i64),
-    /// Any other number, as it stands.
+    /// Any other number, unparsed.
     Number(&'t str),
-    /// A string, escapes as they stand.
+    /// A string, with its escape sequences unprocessed.
     Text(&'t str),
     /// `\c`, without the backslash.
     Character(&'t str),
@@ -47,14 +46,14 @@ pub enum Form<'t> {
     Vector(Vec<Node<'t>>),
     /// `#{…}`.
     Set(Vec<Node<'t>>),
-    /// `{…}`, in the order of the text.
+    /// `{…}`, with the entries in source order.
     Map(Vec<(Node<'t>, Node<'t>)>),
     /// `#tag form`.
     Tagged(&'t str, Box<Node<'t>>),
 }
 
 impl Form<'_> {
-    /// What stands there, for a refusal.
+    /// Describes the form for an error message.
     pub fn describe(&self) -> String {
         match self {
             Form::Nil => "nil".to_owned(),
@@ -74,7 +73,7 @@ impl Form<'_> {
     }
 }
 
-/// The beginning of a text that may be long.
+/// Truncates `text` to 40 characters for an error message.
 fn clip(text: &str) -> String {
     let mut clipped: String = text.chars().take(40).collect();
     if clipped.len() < text.len() {
@@ -83,16 +82,16 @@ fn clip(text: &str) -> String {
     clipped
 }
 
-/// The forms of a text.
+/// Streaming parser over the forms of a text.
 #[derive(Clone, Debug)]
 pub struct Forms<'t> {
     text: &'t str,
     at: usize,
-    /// The brackets that are open around `at`.
+    /// Nesting depth at `pos`.
     depth: usize,
 }
 
-/// What ends a collection.
+/// The terminator of a sequence of forms.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum End {
     Text,
@@ -100,19 +99,19 @@ enum End {
 }
 
 impl<'t> Forms<'t> {
-    /// Of a text, from its beginning.
     pub fn new(text: &'t str) -> Forms<'t> {
-        // What some editors put before the text is no form.
+        // Skip the byte order mark that some editors write.
         let at = if text.starts_with('\u{feff}') { '\u{feff}'.len_utf8() } else { 0 };
         Forms { text, at, depth: 0 }
     }
 
-    /// The next form; `None` at the end of the text.
+    /// Returns the next form, or `None` at the end of the text.
     pub fn next_form(&mut self) -> Result<Option<Node<'t>>, Problem> {
         self.form_before(End::Text)
     }
 
-    /// If a vector begins here, goes into it: [`Forms::next_in_vector`] then gives what it holds.
+    /// Enters the vector that starts here, if there is one. [`Forms::next_in_vector`] then yields its
+    /// elements.
     pub fn enter_vector(&mut self) -> bool {
         self.skip_space();
         let begins = self.byte() == Some(b'[');
@@ -123,7 +122,7 @@ impl<'t> Forms<'t> {
         begins
     }
 
-    /// The next form of the vector that was entered; `None` behind its end.
+    /// Returns the next element of the entered vector, or `None` at its end.
     pub fn next_in_vector(&mut self) -> Result<Option<Node<'t>>, Problem> {
         let next = self.form_before(End::Bracket(b']'))?;
         if next.is_none() {
@@ -136,7 +135,7 @@ impl<'t> Forms<'t> {
         self.text.as_bytes().get(self.at).copied()
     }
 
-    /// Passes over spaces, commas and comments.
+    /// Skips whitespace, commas and comments.
     fn skip_space(&mut self) {
         while let Some(byte) = self.byte() {
             match byte {
@@ -150,7 +149,7 @@ impl<'t> Forms<'t> {
         }
     }
 
-    /// The next form before what ends a collection, which is consumed if it comes first.
+    /// Returns the next form, or consumes the terminator `end` and returns `None`.
     fn form_before(&mut self, end: End) -> Result<Option<Node<'t>>, Problem> {
         loop {
             self.skip_space();
@@ -177,7 +176,7 @@ impl<'t> Forms<'t> {
         }
     }
 
-    /// Passes over the form that a `#_` at `start` discards.
+    /// Skips the form that a `#_` at `start` discards.
     fn discard(&mut self, start: usize) -> Result<(), Problem> {
         self.nested(start, |forms| match forms.form_before(End::Text)? {
             Some(_) => Ok(()),
@@ -185,7 +184,7 @@ impl<'t> Forms<'t> {
         })
     }
 
-    /// Does something one level deeper.
+    /// Runs `inner` one nesting level deeper, or fails if that exceeds `MAX_DEPTH`.
     fn nested<T>(
         &mut self,
         start: usize,
@@ -201,7 +200,7 @@ impl<'t> Forms<'t> {
         result
     }
 
-    /// The form that begins here with `byte`.
+    /// Parses the form at the current position, whose first byte is `byte`.
     fn form(&mut self, byte: u8) -> Result<Node<'t>, Problem> {
         let start = self.at;
         let form = match byte {
@@ -220,7 +219,7 @@ impl<'t> Forms<'t> {
         Ok(Node { span: start..self.at, form })
     }
 
-    /// What stands between brackets; the opening one is `open` bytes long.
+    /// Parses the forms between brackets. The opening bracket is `open` bytes long.
     fn collection(&mut self, open: usize, close: u8) -> Result<Vec<Node<'t>>, Problem> {
         let start = self.at;
         self.at += open;
@@ -249,7 +248,7 @@ impl<'t> Forms<'t> {
         Ok(Form::Map(pairs))
     }
 
-    /// What begins with `#`.
+    /// Parses a form that starts with `#`.
     fn dispatch(&mut self) -> Result<Form<'t>, Problem> {
         let start = self.at;
         match self.text.as_bytes().get(start + 1) {
@@ -313,7 +312,7 @@ impl<'t> Forms<'t> {
         Ok(Form::Character(&self.text[start + 1..self.at]))
     }
 
-    /// The characters up to the next one that ends a word.
+    /// Consumes the characters up to the next delimiter.
     fn token(&mut self) -> &'t str {
         let ends = |c: char| c.is_whitespace() || ",;\"()[]{}\\".contains(c);
         let rest = &self.text[self.at..];
@@ -322,7 +321,7 @@ impl<'t> Forms<'t> {
         token
     }
 
-    /// A number, a keyword or a symbol.
+    /// Parses a number, a keyword or a symbol.
     fn atom(&mut self) -> Result<Form<'t>, Problem> {
         let start = self.at;
         let token = self.token();
@@ -363,7 +362,7 @@ impl<'t> Forms<'t> {
     }
 }
 
-/// Says of a bracket that is missing at the end of the text where its other half stands.
+/// Adds the line of the opening bracket to an error about an unexpected end of the text.
 fn opened_at(problem: Problem, text: &str, start: usize) -> Problem {
     if problem.help.is_some() || problem.span.start < text.len() {
         return problem;

@@ -1,6 +1,7 @@
-//! Looking for a mutant: general scenarios, seed after seed, until the checker named for it fires.
+//! Searches for a mutant by running general scenarios, seed after seed, until one of its expected checkers
+//! fires.
 //!
-//! The exploration is blind: no step of it was made for a mutant, and it knows nothing of them.
+//! The search is blind: the scenarios contain no step that targets a mutant.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -14,55 +15,53 @@ use crate::mutants::{Mutant, addition};
 use crate::runner::{self, RunOptions};
 use crate::scenario::{self, Scenario};
 
-/// The scenarios that explore, in the order in which they are tried.
+/// The exploration scenarios, in the order in which they are tried.
 pub const SCENARIOS: [&str; 8] =
     ["replication", "transactions", "chaos", "quorum", "groups", "unclean", "late", "elections"];
 
-/// Those in which nothing is excused: no disk loses anything, and unclean elections are allowed on one topic only.
+/// The scenarios in which no finding is exempt: no disk loses data, and only one topic allows unclean
+/// elections.
 const STRICT: [&str; 2] = ["replication", "transactions"];
 
-/// The topic on which those let records be lost: acks=1 and unclean elections.
+/// Subject prefix of the one topic that may lose records in those scenarios (`acks=1` and unclean elections).
 const SCRAP: &str = "scrap-";
 
-/// What is looked for, and for how long.
+/// The target and the budget of a search.
 #[derive(Clone, Copy, Debug)]
 pub struct Hunt {
-    /// The mutant; none: nothing may be found.
+    /// With `None`, no checker is expected to fire.
     pub mutant: Option<Mutant>,
-    /// Seconds of real time.
+    /// Wall-clock seconds.
     pub budget_seconds: f64,
-    /// Runs at once.
+    /// The number of parallel runs.
     pub jobs: usize,
 }
 
-/// Where a checker fired first.
+/// The first run in which an expected checker fired.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Caught {
-    /// The checker.
     pub checker: String,
     /// The scenario's name.
     pub scenario: &'static str,
-    /// The seed.
     pub seed: u64,
 }
 
-/// What a hunt gave.
+/// The result of a search.
 #[derive(Clone, Debug)]
 pub struct Result {
-    /// The mutant.
     pub mutant: Option<Mutant>,
-    /// Where one of the checkers named for it fired.
+    /// The run in which an expected checker fired, if any.
     pub caught: Option<Caught>,
-    /// How many runs it took.
+    /// The number of runs.
     pub runs: u64,
-    /// How many seconds of real time.
+    /// Elapsed wall-clock seconds.
     pub seconds: f64,
-    /// All that was found meanwhile: names, with the number of runs and the first run.
+    /// All findings by name, each with the number of runs and the scenario and seed of the first.
     pub found: BTreeMap<String, (u64, &'static str, u64)>,
 }
 
 impl Result {
-    /// One line about it.
+    /// Returns a one-line summary.
     pub fn line(&self) -> String {
         let name = self.mutant.map_or("(none)", Mutant::name);
         let caught = match &self.caught {
@@ -78,21 +77,22 @@ impl Result {
     }
 }
 
-/// The file of an exploring scenario.
+/// Returns the path of an exploration scenario.
 pub fn path(name: &str) -> PathBuf {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the workspace");
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the crate's directory is inside the workspace");
     root.join(format!("scenarios/explore/{name}.json"))
 }
 
-/// An exploring scenario, with a mutant.
+/// Loads an exploration scenario, optionally with a mutant.
 pub fn scenario(name: &str, mutant: Option<Mutant>) -> Scenario {
-    let sheet = scenario::load(&path(name)).expect("a scenario of the project loads");
+    let sheet = scenario::load(&path(name)).expect("the scenarios in scenarios/explore are valid");
     let names: Vec<String> = mutant.iter().map(|m| m.name().to_owned()).collect();
     let changes: Vec<String> = addition(&[], &names).into_iter().collect();
-    sheet.with_overrides(None, &changes).expect("a mutant that is known")
+    sheet.with_overrides(None, &changes).expect("the name of an existing mutant is a valid override")
 }
 
-/// What was found in one run that nothing excuses: names of checkers, or of another end that is not good.
+/// Runs one seed. Returns the names of the checkers with non-exempt findings, and of any other kind of
+/// failure.
 pub fn findings(scenario: &Scenario, seed: u64) -> Vec<String> {
     let options = RunOptions::of_seed(seed);
     match runner::run(scenario, &options) {
@@ -102,7 +102,7 @@ pub fn findings(scenario: &Scenario, seed: u64) -> Vec<String> {
 }
 
 fn names(report: &RunReport, strict: bool) -> Vec<String> {
-    // Strict: an election that must not have been excuses nothing, since it was made impossible.
+    // In a strict scenario, an unclean election is no exemption, because the configuration rules it out.
     let counts = report.violations.iter().filter(|v| v.promised || strict && !v.subject.starts_with(SCRAP));
     let mut names: Vec<String> = counts.map(|v| v.name.clone()).collect();
     match report.verdict {
@@ -116,19 +116,19 @@ fn names(report: &RunReport, strict: bool) -> Vec<String> {
     names
 }
 
-/// The entry of a mutant.
+/// Returns the catalogue entry of a mutant.
 pub fn entry(mutant: Mutant) -> Option<&'static Entry> {
     CATALOGUE.iter().find(|e| e.mutant == mutant.name())
 }
 
-/// Sweeps the scenarios in turn until a checker that is named for the mutant fires, or time is up.
+/// Sweeps the scenarios in turn until an expected checker fires or the budget is spent.
 pub fn explore(hunt: &Hunt) -> Result {
     let entry = hunt.mutant.and_then(entry);
     let scenarios: Vec<(&'static str, Scenario)> =
         SCENARIOS.iter().map(|name| (*name, scenario(name, hunt.mutant))).collect();
     let taken = runner::stopwatch();
-    // The number of the first run in which it was caught: those before it are still awaited, so that the answer does not
-    // depend on who was faster.
+    // `first` is the number of the first run that caught the mutant. Earlier runs are still awaited, so the
+    // result does not depend on thread timing.
     let (next, runs, first) = (AtomicU64::new(0), AtomicU64::new(0), AtomicU64::new(u64::MAX));
     let all = Mutex::new((BTreeMap::new(), BTreeMap::new()));
     let work = || {
@@ -141,7 +141,7 @@ pub fn explore(hunt: &Hunt) -> Result {
             let seed = n / scenarios.len() as u64 + 1;
             let found = findings(scenario, seed);
             runs.fetch_add(1, Ordering::SeqCst);
-            let mut all = all.lock().expect("nobody panics with it");
+            let mut all = all.lock().expect("no worker panics while holding the results lock");
             for checker in found {
                 all.1.entry(checker.clone()).or_insert((0, *name, seed)).0 += 1;
                 if entry.is_some_and(|e| e.is_caught_by(&checker)) {
@@ -156,13 +156,13 @@ pub fn explore(hunt: &Hunt) -> Result {
             scope.spawn(work);
         }
     });
-    let (mut caught, found): (BTreeMap<u64, Caught>, _) = all.into_inner().expect("nobody panicked with it");
+    let (mut caught, found): (BTreeMap<u64, Caught>, _) = all.into_inner().expect("no worker panicked while holding the results lock");
     let caught = caught.pop_first().map(|(_, caught)| caught);
     Result { mutant: hunt.mutant, caught, runs: runs.into_inner(), seconds: taken(), found }
 }
 
-/// Runs the scenarios (all of them, if none is named) with the seeds from 1 to `seeds` and without a mutant. What was
-/// found, which is nothing if all is well.
+/// Runs the named scenarios (all, if `names` is empty) without a mutant for the seeds 1 to `seeds`. Returns
+/// their findings, which should be none.
 pub fn silence(names: &[&str], seeds: u64, jobs: usize) -> Vec<String> {
     let wanted = SCENARIOS.into_iter().filter(|name| names.is_empty() || names.contains(name));
     let scenarios: Vec<(&'static str, Scenario)> = wanted.map(|name| (name, scenario(name, None))).collect();
@@ -177,7 +177,7 @@ pub fn silence(names: &[&str], seeds: u64, jobs: usize) -> Vec<String> {
             let (name, scenario) = &scenarios[at as usize];
             let found = findings(scenario, seed);
             if !found.is_empty() {
-                loud.lock().expect("nobody panics with it").insert((at, seed), (*name, found));
+                loud.lock().expect("no worker panics while holding the results lock").insert((at, seed), (*name, found));
             }
         }
     };
@@ -186,16 +186,16 @@ pub fn silence(names: &[&str], seeds: u64, jobs: usize) -> Vec<String> {
             scope.spawn(work);
         }
     });
-    let loud = loud.into_inner().expect("nobody panicked with it");
+    let loud = loud.into_inner().expect("no worker panicked while holding the results lock");
     loud.into_iter().map(|((_, seed), (name, found))| format!("{name} seed {seed}: {found:?}")).collect()
 }
 
-/// Why exploration need not find a mutant, if it need not.
+/// Returns the reason why no checker is required to catch a mutant, if there is one.
 pub fn unproven(mutant: Mutant) -> Option<&'static str> {
     UNPROVEN.iter().find(|(name, _)| *name == mutant.name()).map(|(_, why)| *why)
 }
 
-/// `docs/mutants.md`.
+/// Renders `docs/mutants.md`.
 pub fn document(results: &[Result]) -> String {
     let mut text = String::from(HEAD);
     for result in results {
@@ -227,7 +227,7 @@ pub fn document(results: &[Result]) -> String {
 }
 
 const UNPROVEN_HEAD: &str = "
-These can be switched on as well, and no checker is held to finding them:
+These can be switched on as well, but no checker is required to catch them:
 
 | mutant | what it does | from | why not |
 | --- | --- | --- | --- |
@@ -240,7 +240,7 @@ A checker that has never fired proves nothing. Each of these bugs can be switche
 `--mutant NAME` of `highwater run` and `sweep`), and is found by blind exploration: the scenarios in `scenarios/explore`
 know nothing of mutants, and are swept from seed 1 on, in turn, until the checker that is named for the mutant fires.
 Without a mutant nothing fires. Written by `cargo run --release -p highwater-sim --example mutants -- --write`; runs and
-seconds are those of two cores that were not alone.
+seconds were measured on two shared cores.
 
 | mutant | what it does | from | found by | first in | runs | seconds |
 | --- | --- | --- | --- | --- | --- | --- |

@@ -1,7 +1,7 @@
-//! The simulated world, scenarios, checkers, and the `highwater` binary.
+//! The simulator: its world, the scenario format, the runner and the checkers.
 //!
-//! [`world`] is a seeded world in virtual time: hosts, processes, links, disks and clocks, driven by madsim, or, in
-//! a build without `--cfg madsim`, by themselves.
+//! [`world`] is a seeded world in virtual time: hosts, processes, links, disks and clocks. madsim drives it
+//! or, in a build without `--cfg madsim`, a built-in event loop.
 
 mod checker_names;
 pub mod checkers;

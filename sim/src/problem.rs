@@ -1,35 +1,36 @@
-//! What is wrong with a text that somebody wrote, and where: scenarios and histories are refused with the line, a caret,
-//! what was expected, and what to do.
+//! Diagnostics for invalid scenarios and histories. They show the source line, a caret, what was expected,
+//! and a remedy.
 
 use std::fmt;
 use std::ops::Range;
 
 use annotate_snippets::{AnnotationKind, Level, Renderer, Snippet};
 
-/// What is wrong with a text, and where.
+/// An error in a source text, with its span and optional help.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
-    /// Byte range of what is wrong.
+    /// Byte range of the offending text.
     pub span: Range<usize>,
-    /// What stands there and what was expected.
+    /// Message that says what was found and what was expected.
     pub text: String,
-    /// What to do: the nearest known word, or a remedy.
+    /// A remedy, or the most similar valid word.
     pub help: Option<String>,
 }
 
 impl Problem {
-    /// A problem without a remedy.
+    /// Creates a diagnostic without help.
     pub fn new(span: Range<usize>, text: impl Into<String>) -> Problem {
         Problem { span, text: text.into(), help: None }
     }
 
-    /// The same with a remedy.
+    /// Adds a help text.
     pub fn help(mut self, help: impl Into<String>) -> Problem {
         self.help = Some(help.into());
         self
     }
 
-    /// The problem as a terminal shows it: `file:line:column`, the line, a caret under the offending value.
+    /// Renders the diagnostic for a terminal: `file:line:column`, the source line, and a caret under the
+    /// offending value.
     pub fn render(&self, file: &str, source: &str, color: bool) -> String {
         let end = self.span.end.min(source.len());
         let start = self.span.start.min(end);

@@ -1,8 +1,8 @@
-//! Text files as people and programs save them, and words as a shell takes them.
+//! Decoding of text files, and quoting of words for a shell.
 //!
-//! Everything that is read as text comes through [`decode`]: scenarios, records, histories, the lines of a sweep. Windows
-//! puts a byte-order mark before UTF-8, and PowerShell's `>` writes UTF-16. Both are read; what is neither is refused
-//! with the place of its first wrong byte.
+//! All text input passes through [`decode`]: scenarios, records, histories and sweep results. Windows puts a
+//! byte order mark before UTF-8, and PowerShell's `>` writes UTF-16, so both are accepted. Anything else is
+//! rejected with the position of the first invalid byte.
 
 use std::borrow::Cow;
 use std::io::{self, BufRead, Cursor, Read};
@@ -11,7 +11,7 @@ use std::path::Path;
 use wire::text::{MARK, is_utf16};
 pub use wire::text::{NoText, decode};
 
-/// Reads a whole text file. An error says what is wrong in words, without the file's name.
+/// Reads a whole text file. The error does not include the file's name.
 pub fn read(path: &Path) -> Result<String, NotRead> {
     decode(read_bytes(path)?).map_err(NotRead::NoText)
 }
@@ -21,19 +21,19 @@ pub fn read_bytes(path: &Path) -> Result<Vec<u8>, NotRead> {
     std::fs::read(path).map_err(|e| NotRead::Io(told(&e)))
 }
 
-/// Why a text file was not read.
+/// An error in reading a text file.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotRead {
-    /// The system does not give it.
+    /// The operating system reported an error.
     #[error("{0}")]
     Io(String),
-    /// Its bytes are no text.
+    /// The content is not valid text.
     #[error("{0}")]
     NoText(NoText),
 }
 
 impl NotRead {
-    /// `:LINE:COLUMN`, if there is one.
+    /// Returns `:LINE:COLUMN` if the position is known, or else an empty string.
     pub fn place(&self) -> String {
         match self {
             NotRead::NoText(NoText { at: Some((line, column)), .. }) => format!(":{line}:{column}"),
@@ -42,16 +42,16 @@ impl NotRead {
     }
 }
 
-/// An error of the system in plain words.
+/// Describes an I/O error for the user.
 fn told(e: &io::Error) -> String {
     match e.kind() {
         io::ErrorKind::NotFound => "there is no such file".to_owned(),
-        io::ErrorKind::IsADirectory => "this is a folder, expected a file".to_owned(),
+        io::ErrorKind::IsADirectory => "this is a directory, expected a file".to_owned(),
         _ => e.to_string(),
     }
 }
 
-/// A text file that is read line by line. Only UTF-16 is held in memory as a whole.
+/// Opens a text file for reading line by line. Only UTF-16 files are loaded into memory in full.
 pub fn open(path: &Path) -> Result<Box<dyn BufRead>, NotRead> {
     let error = |e: io::Error| NotRead::Io(told(&e));
     let mut file = io::BufReader::new(std::fs::File::open(path).map_err(error)?);
@@ -65,7 +65,7 @@ pub fn open(path: &Path) -> Result<Box<dyn BufRead>, NotRead> {
     Ok(Box::new(Cursor::new(start).chain(file)))
 }
 
-/// A word as a POSIX shell takes it back: quoted if it holds anything that a shell reads otherwise.
+/// Quotes a word for a POSIX shell, if it contains special characters.
 pub fn word(text: &str) -> Cow<'_, str> {
     let plain = |c: char| c.is_ascii_alphanumeric() || "/._-+:,%@".contains(c);
     if !text.is_empty() && text.chars().all(plain) {
@@ -74,7 +74,8 @@ pub fn word(text: &str) -> Cow<'_, str> {
     Cow::Owned(format!("'{}'", text.replace('\'', r"'\''")))
 }
 
-/// A file's name as a word behind a command's name: one that begins with a dash would be an option.
+/// Quotes a path for use as a command's argument. A leading dash gets the prefix `./`, so that it is not
+/// taken for an option.
 pub fn file_word(path: &Path) -> String {
     let path = path.display().to_string();
     if path.starts_with('-') { word(&format!("./{path}")).into_owned() } else { word(&path).into_owned() }

@@ -1,4 +1,4 @@
-//! The kafka-* tools that need no cluster: they read files of this machine.
+//! The kafka-* tools that need no cluster, because they read local files.
 
 use std::io::Write;
 
@@ -6,7 +6,8 @@ use bytes::Bytes;
 use client::command::dump_log::run;
 use wire::sorted::SortedMap;
 
-/// `kafka-dump-log`: what is in segments, indexes and snapshots, and the exit code. Errors are told here.
+/// Runs `kafka-dump-log` on segments, indexes and snapshots, and returns its standard output and exit code.
+/// Errors are written to standard error.
 pub fn dump_log(args: &[String]) -> (String, u8) {
     let mut read: SortedMap<String, Option<Bytes>> = SortedMap::new();
     let dumped = run(args, &codecs::StdCodecs, &mut |path| {

@@ -1,6 +1,6 @@
-//! The catalogue of anomalies: each row of `scenarios/anomalies/README.md` has a scenario that shows it and a twin in
-//! which it is absent, or a reason why not; twins differ in what prevents the anomaly and in nothing else. That both
-//! end as they promise, over many seeds, is what `.ci/run` sweeps.
+//! Checks the catalogue of anomalies. Each row of `scenarios/anomalies/README.md` has either a scenario that
+//! shows the anomaly and a twin without it, or a reason why it has none. Twins differ only in what prevents
+//! the anomaly. `.ci/run` sweeps both over many seeds to check their verdicts.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -10,10 +10,10 @@ use sim::runner::{self, Outcome, RunOptions};
 use sim::scenario;
 use wire::sorted::{SortedMap, SortedSet};
 
-/// How many rows the catalogue has.
+/// Number of rows in the catalogue.
 const ROWS: usize = 58;
 
-/// What a twin may have otherwise besides settings, mutants and controllers, as JSON pointers.
+/// JSON pointers at which a twin may differ, in addition to settings, mutants and controllers.
 const OTHERWISE: [(&str, &str); 11] = [
     ("A08", "/steps/0/command"),
     ("A16", "/steps/6"),
@@ -36,14 +36,14 @@ fn ids() -> impl Iterator<Item = String> {
     (1..=ROWS).map(|row| format!("A{row:02}"))
 }
 
-/// The files of the folder, without `.json`.
+/// Returns the names of the folder's files, without `.json`.
 fn files() -> SortedSet<String> {
     let files = std::fs::read_dir(folder()).unwrap().map(|file| file.unwrap().path());
     let files = files.filter(|path| path.extension().is_some_and(|e| e == "json"));
     files.map(|path| path.file_stem().unwrap().to_str().unwrap().to_owned()).collect()
 }
 
-/// The rows of the tables in README.md, by their first cell.
+/// Returns the rows of the tables in README.md, keyed by their first cell.
 fn told() -> SortedMap<String, Vec<String>> {
     let text = std::fs::read_to_string(folder().join("README.md")).unwrap();
     let cells = |line: &str| -> Vec<String> {
@@ -66,7 +66,7 @@ fn every_row_is_shown_with_its_twin_or_has_a_reason() {
         let row = told.get(&id).unwrap_or_else(|| panic!("README.md does not tell of {id}"));
         let shown = files.contains(&id);
         assert_eq!(shown, files.contains(&format!("{id}-repaired")), "{id}: one of two files is missing");
-        // A row that is shown has six cells, one that is not has its reason.
+        // A row with a scenario has six cells; any other row has only a reason.
         assert_eq!(row.len(), if shown { 6 } else { 2 }, "{id} in README.md: {row:?}");
         if shown {
             let found = wanted_violations(&read(&id));
@@ -78,13 +78,14 @@ fn every_row_is_shown_with_its_twin_or_has_a_reason() {
     assert_eq!(files.difference(&known).collect::<Vec<_>>(), Vec::<&String>::new());
 }
 
-/// What the end of a sheet wants found.
+/// Returns the violations that a scenario's `finally` expects.
 fn wanted_violations(sheet: &Value) -> Vec<String> {
     let names = sheet["finally"]["violations"].as_array().expect("exactly these: a list of names");
     names.iter().map(|name| name.as_str().expect("a name").to_owned()).collect()
 }
 
-/// Takes away what a twin has its own words for: texts, expectations, what commands print, the end.
+/// Strips the parts in which twins naturally differ: texts, expectations, expected command output, and
+/// `finally`.
 fn bare(mut sheet: Value) -> Value {
     fn bare_steps(steps: &mut Value) {
         for step in steps.as_array_mut().into_iter().flatten() {
@@ -108,7 +109,7 @@ fn bare(mut sheet: Value) -> Value {
     sheet
 }
 
-/// Where two values differ, as JSON pointers.
+/// Collects the JSON pointers at which two values differ.
 fn differences(at: &str, a: &Value, b: &Value, found: &mut Vec<String>) {
     match (a, b) {
         (Value::Object(a), Value::Object(b)) => {
@@ -154,8 +155,9 @@ fn twins_differ_in_what_prevents_the_anomaly_and_in_nothing_else() {
     }
 }
 
-/// An anomaly may take a loss that its twin has as well: what prevents the one does not prevent the other. What twins
-/// find of it; that of A04 goes back to where the logs part, as it should.
+/// Findings that twins still have. Some anomalies need a data loss that also occurs in the twin, since
+/// preventing the anomaly does not prevent the loss. The twin of A04 correctly goes back to where the logs
+/// diverge.
 const STILL_LOST: [(&str, &[&str]); 2] = [
     ("A02", &["inconsistent-offsets", "lost-write"]),
     ("A04", &["ConsistentRead", "inconsistent-offsets", "lost-write", "nonmonotonic-poll"]),
@@ -169,13 +171,13 @@ fn a_twin_finds_nothing_or_only_the_loss_before() {
     }
 }
 
-/// What has no remedy of one setting or one step, and why.
+/// Anomalies that no single setting or step remedies, with the reason.
 ///
-/// A04 needs the loss by an unclean election: without it the partition has no leader for whoever writes next.
+/// A04 needs the loss from an unclean election: without it, the partition has no leader for the next write.
 const WITHOUT_REMEDY: [(&str, &str); 3] =
     [("A04", "ConsistentRead"), ("A04", "inconsistent-offsets"), ("A04", "lost-write")];
 
-/// What is told of the violations of a file, run with one seed: whatever is missing.
+/// Runs a file with one seed, and lists what is missing from the explanations of its violations.
 fn untold(name: &str) -> Vec<String> {
     let sheet = scenario::load(&folder().join(format!("{name}.json"))).unwrap_or_else(|e| panic!("{e}"));
     let scenario = sheet.variant(None).unwrap_or_else(|e| panic!("{e}"));
@@ -186,7 +188,7 @@ fn untold(name: &str) -> Vec<String> {
     for violation in &report.violations {
         let what = format!("{name}: {} on {}", violation.name, violation.subject);
         let story = violation.story.as_ref().unwrap_or_else(|| panic!("{what} is not explained"));
-        // The checker's own row is always there.
+        // The checker's own row is always present.
         if story.rows.len() < 2 || violation.explanation.matches(". ").count() < 1 {
             missing.push(format!("{what} has no story: {}", violation.explanation));
         }
@@ -218,7 +220,8 @@ fn every_violation_has_its_story_and_a_remedy_that_held() {
     assert!(missing.is_empty(), "{}", missing.join("\n"));
 }
 
-/// A run in release takes a tenth of a second, in debug several: `.ci/run` sweeps these files, and this reads them.
+/// A run takes 0.1 s in a release build but several seconds in a debug build. This test therefore only loads
+/// the files, and `.ci/run` sweeps them.
 #[test]
 fn every_file_can_be_run() {
     for name in files() {

@@ -1,4 +1,5 @@
-//! The verb `chaos` from the outside: what it keeps, what it records, what it leaves.
+//! End-to-end tests of the `chaos` verb: the properties that it preserves, the schedule that it records, and
+//! the state that it leaves.
 
 use std::path::{Path, PathBuf};
 
@@ -24,13 +25,13 @@ fn run(scenario: &Value, seed: u64) -> RunReport {
     runner::run(&scenario, &options).unwrap().report
 }
 
-/// What a run found, as far as it does not depend on how it was told.
+/// Returns a run's findings, without the parts that depend on their wording.
 fn found(report: &RunReport) -> Vec<(String, bool, Option<String>)> {
     report.violations.iter().map(|v| (v.name.clone(), v.promised, v.reason.clone())).collect()
 }
 
-/// What chaos did, as fixed steps in the place of chaos, is the same run: every frame of it, how it ends, what is found and
-/// what of it had been promised.
+/// Checks that replacing chaos with its fixed steps gives the same run: the same frames, verdict and
+/// findings, with the same exemptions.
 fn fixed_is_the_same(chaotic: &Value, seed: u64) -> RunReport {
     let drawn = run(chaotic, seed);
     assert!(!drawn.schedule.is_empty(), "seed {seed}: something happens");
@@ -54,13 +55,14 @@ fn a_fixed_schedule_is_the_same_run() {
     fixed_is_the_same(&json("chaos/everything.json"), 6);
 }
 
-/// A violation stays one although chaos has taken the power from one broker after the other: it chose them so that
-/// enough others had what each lost, and as fixed steps they say so.
+/// A violation is not exempted although chaos powers off one broker after another. Chaos chose them so that
+/// enough others held the lost data, and the fixed steps record this as `covered`.
 #[test]
 fn what_is_found_under_chaos_is_found_with_fixed_steps() {
     let mut chaotic = json("chaos/chaos-small.json");
     chaotic["cluster"]["mutants"] = json!(["high-watermark-is-log-end"]);
-    // What goes wrong does so when the losses are over: one of more brokers than are promised to lose nothing.
+    // The violation happens after the power losses, which affect more brokers than the guarantee allows to
+    // lose data.
     chaotic["clients"] =
         json!({ "shop": { "producer": { "topic": "purchases", "rate": "50/s", "start": "later" } } });
     let chaos = &mut chaotic["steps"][1]["chaos"];
@@ -72,7 +74,7 @@ fn what_is_found_under_chaos_is_found_with_fixed_steps() {
         assert_eq!(report.verdict, Verdict::Violation, "seed {seed}");
         let covered = report.schedule.iter().filter(|s| s.step["covered"] == true).count();
         assert!(covered > 2, "seed {seed}: {covered}");
-        // The losses came before the first message, so they exempt nothing without the word either.
+        // The losses precede the first message, so they exempt nothing even without `covered`.
         let mut schedule = report.schedule;
         schedule.iter_mut().for_each(|s| drop(s.step.as_object_mut().unwrap().remove("covered")));
         let uncovered = run(&chaos::fixed(&chaotic, &schedule).unwrap(), seed);
@@ -84,7 +86,8 @@ fn what_is_found_under_chaos_is_found_with_fixed_steps() {
     }
 }
 
-/// Whether enough others hold what is lost is judged when it is lost, whatever the file says.
+/// Whether enough other nodes hold the lost data is decided at the time of the loss, regardless of what the
+/// file claims.
 #[test]
 fn a_loss_is_covered_only_by_others_who_have_it() {
     let exempt = |mutants: &[&str], faults: Value| {
@@ -114,7 +117,7 @@ fn a_loss_is_covered_only_by_others_who_have_it() {
     }
 }
 
-/// Whatever happens, what is kept is not broken for an instant, nothing promised is broken, and all comes to rest.
+/// The kept properties hold at every instant, no guarantee is violated, and the cluster converges.
 #[test]
 fn what_is_kept_is_never_broken() {
     let mut kinds = wire::sorted::SortedSet::new();
@@ -129,8 +132,8 @@ fn what_is_kept_is_never_broken() {
     assert!(kinds.len() > 6, "{kinds:?}");
 }
 
-/// Each kind that `keep` can cover does what its name says, and nothing promised is broken. Its words are those of a
-/// file: what the schedule has.
+/// Each kind that `keep` can cover produces the expected scenario steps in the schedule, and violates no
+/// guarantee.
 #[test]
 fn each_kind_does_what_its_name_says() {
     let kinds: [(&str, &[&str]); 7] = [
@@ -165,7 +168,8 @@ fn each_kind_does_what_its_name_says() {
     }
 }
 
-/// What nothing covers is drawn only if it is named, and then excuses what follows from it.
+/// A kind that `keep` cannot cover is drawn only if it has an explicit weight, and then exempts its
+/// consequences.
 #[test]
 fn what_nothing_covers_has_to_be_named() {
     let drawn = |scenario: &Value| {
@@ -194,7 +198,7 @@ fn what_nothing_covers_has_to_be_named() {
     }
 }
 
-/// Each seed draws its own cluster, and fixing what it drew is the same run.
+/// Each seed draws its own cluster, and a scenario with the drawn values gives the same run.
 #[test]
 fn a_swarm_draws_clusters() {
     let mut scenario = json("chaos/chaos-small.json");
@@ -218,7 +222,7 @@ fn a_swarm_draws_clusters() {
     assert!(seen.len() == 3, "{seen:?}");
 }
 
-/// The story of what is found is told of the cluster that the seed drew, by the times of the run.
+/// The explanation of a finding refers to the cluster that the seed drew, and uses the times of that run.
 #[test]
 fn what_a_swarm_shows_is_explained_by_its_own_times() {
     let mut scenario = json("chaos/chaos-small.json");
@@ -232,7 +236,7 @@ fn what_a_swarm_shows_is_explained_by_its_own_times() {
     let violation = &report.violations[0];
     let rows = &violation.story.as_ref().unwrap().rows;
     assert_eq!(rows.last().unwrap().at_seconds, violation.at_seconds);
-    // The file has three of each.
+    // The file itself has three nodes of each role.
     assert!(rows.iter().any(|row| row.who.ends_with(['4', '5'])), "{rows:?}");
 }
 

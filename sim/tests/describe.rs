@@ -1,5 +1,6 @@
-//! `kafka-topics --describe` in `kill-broker-1`, field by field as Apache Kafka 4.3.1 prints it before the kill, after
-//! the failover and after the return. Only the topic's id is masked: assignment, leaders and ISR follow from the lab.
+//! Compares `kafka-topics --describe` in `kill-broker-1`, field by field, with the output of Apache Kafka
+//! 4.3.1: before the kill, after the failover, and after the broker's return. Only the topic id is masked,
+//! since the lab determines the assignment, leaders and ISR.
 
 use std::path::Path;
 
@@ -8,25 +9,25 @@ use sim::scenario;
 
 const HEADER: &str = "Topic: purchases\tTopicId: ID\tPartitionCount: 3\tReplicationFactor: 3\tConfigs: min.insync.replicas=2\n";
 
-/// The ISR as it was given to the replicas, in their order.
+/// The initial ISR is in assignment order.
 const BEFORE: &str = "\
 \tTopic: purchases\tPartition: 0\tLeader: 1\tReplicas: 1,2,3\tIsr: 1,2,3\tElr: \tLastKnownElr: \n\
 \tTopic: purchases\tPartition: 1\tLeader: 2\tReplicas: 2,3,1\tIsr: 2,3,1\tElr: \tLastKnownElr: \n\
 \tTopic: purchases\tPartition: 2\tLeader: 3\tReplicas: 3,1,2\tIsr: 3,1,2\tElr: \tLastKnownElr: \n";
 
-/// broker-1 is taken out, and the order of the others stays.
+/// broker-1 is removed, and the others keep their order.
 const AFTER: &str = "\
 \tTopic: purchases\tPartition: 0\tLeader: 2\tReplicas: 1,2,3\tIsr: 2,3\tElr: \tLastKnownElr: \n\
 \tTopic: purchases\tPartition: 1\tLeader: 2\tReplicas: 2,3,1\tIsr: 2,3\tElr: \tLastKnownElr: \n\
 \tTopic: purchases\tPartition: 2\tLeader: 3\tReplicas: 3,1,2\tIsr: 3,2\tElr: \tLastKnownElr: \n";
 
-/// An ISR that a leader asked for is sorted; leadership does not move back by itself at once.
+/// An ISR that a leader has requested is sorted. Leadership does not move back immediately.
 const RETURNED: &str = "\
 \tTopic: purchases\tPartition: 0\tLeader: 2\tReplicas: 1,2,3\tIsr: 1,2,3\tElr: \tLastKnownElr: \n\
 \tTopic: purchases\tPartition: 1\tLeader: 2\tReplicas: 2,3,1\tIsr: 1,2,3\tElr: \tLastKnownElr: \n\
 \tTopic: purchases\tPartition: 2\tLeader: 3\tReplicas: 3,1,2\tIsr: 1,2,3\tElr: \tLastKnownElr: \n";
 
-/// Takes the topic's id out, if it is one: 22 characters of Kafka's alphabet.
+/// Masks the topic id if it is valid: 22 characters of Kafka's base64 alphabet.
 fn masked(text: &str) -> (String, String) {
     let (before, rest) = text.split_once("TopicId: ").unwrap_or_else(|| panic!("no topic id in\n{text}"));
     let (id, after) = rest.split_once('\t').unwrap_or_else(|| panic!("no tab behind the id in\n{text}"));

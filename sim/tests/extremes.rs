@@ -1,11 +1,11 @@
-//! Texts and numbers at the ends of their ranges: each is refused, or works. Nothing stops on an assertion.
+//! Strings and numbers at the limits of their ranges either work or are rejected, and never cause a panic.
 
 use reports::Verdict;
 use serde_json::{Value, json};
 use sim::runner::{self, RunOptions};
 use sim::scenario::{self, Scenario};
 
-/// A small scenario with something else in one place.
+/// Builds a small scenario with one value overridden.
 fn with(pointer: &str, value: Value) -> Result<Scenario, String> {
     let mut file = json!({
         "title": "Extremes",
@@ -81,7 +81,7 @@ fn a_text_of_the_file_that_fits_into_no_request_is_refused() {
         ("/clients/c/producer/config", json!({ "client.id": long })),
         ("/clients/c", json!({ "consumer": { "topics": ["t"], "group": long } })),
     ] {
-        is_refused(pointer, value, "found a text of 32768 bytes");
+        is_refused(pointer, value, "found a string of 32768 bytes");
     }
 }
 

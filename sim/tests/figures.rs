@@ -1,4 +1,5 @@
-//! Figures say what is known when they are asked for, and a run that shows nothing does not pass.
+//! Client and group statistics are up to date whenever an expectation reads them, and a run in which nothing
+//! happens does not pass.
 
 use reports::{RunReport, Verdict};
 use serde_json::{Value, json};
@@ -53,7 +54,7 @@ fn a_rate_is_measured_as_soon_as_its_window_fits() {
     ));
 }
 
-/// A broker that missed what was acknowledged leads by an unclean election.
+/// Builds a scenario in which an unclean election makes a broker leader that lacks acknowledged records.
 fn loses(expect: Value) -> Value {
     let topic = json!({
         "name": "orders", "assignment": [[1, 2]], "config": { "unclean.leader.election.enable": true },
@@ -85,7 +86,7 @@ fn what_is_lost_is_known_when_it_is_lost() {
     ])));
     assert_eq!(report.verdict, Verdict::Pass, "{}", reports::terminal::render(&report));
     let unclean =
-        report.timeline.iter().find(|line| line.text.contains("leader none -> 2")).expect("it leads");
+        report.timeline.iter().find(|line| line.text.contains("leader none -> 2")).expect("broker 2 becomes leader");
     let known = report.steps.iter().rev().nth(2).unwrap().at_seconds;
     assert!((known - unclean.at_seconds).abs() < 0.1, "known at {known}, lost at {}", unclean.at_seconds);
     fails(
@@ -161,10 +162,10 @@ fn a_run_that_shows_nothing_does_not_pass() {
     let (topic, steps) = (json!({ "name": "orders" }), json!([{ "wait": "3s" }]));
     let nobody = json!({ "shop": { "producer": { "topic": "payments" } } });
     fails(&sheet(topic.clone(), nobody.clone(), steps.clone()), "topic payments does not exist");
-    // Whoever wants to see that says so.
+    // A scenario that intends this must say so explicitly.
     let meant = json!([{ "wait": "3s" }, { "expect": { "client": "shop", "acked": 0 } }]);
     passes(&sheet(topic.clone(), nobody.clone(), meant));
-    // That nothing failed or was lost says nothing if nothing was sent.
+    // Expecting no failures or losses proves nothing if nothing was sent.
     let hollow = json!([{ "wait": "3s" }, { "expect": { "client": "shop", "failed": 0, "lost": 0 } }]);
     fails(&sheet(topic.clone(), nobody, hollow), "shop made no progress");
     let never_started = json!({ "shop": { "producer": { "topic": "orders", "start": "later" } } });

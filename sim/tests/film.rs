@@ -1,4 +1,4 @@
-//! A film tells what the run's report tells, changes nothing, and leads from each fact back to its cause.
+//! A film agrees with the run's report, does not affect the run, and links each fact to its cause.
 
 use std::path::Path;
 
@@ -12,12 +12,12 @@ use sim::scenario;
 use sim::world::SimTime;
 use wire::sorted::SortedSet;
 
-/// A lab's report and its film, with the columns summed up.
+/// Runs a lab, and returns its report and its film with the delta-encoded columns decoded.
 fn filmed(lab: &str, seed: u64) -> (RunReport, Value) {
     filmed_with(lab, seed, &[])
 }
 
-/// The same of a lab in which something is changed.
+/// Like [`filmed`], with overrides.
 fn filmed_with(lab: &str, seed: u64, set: &[String]) -> (RunReport, Value) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../scenarios/labs/{lab}.json"));
     let sheet = scenario::load(&path).unwrap_or_else(|e| panic!("{e}"));
@@ -51,7 +51,7 @@ fn filmed_with(lab: &str, seed: u64, set: &[String]) -> (RunReport, Value) {
     (outcome.report, film)
 }
 
-/// The rows of a table with some of its columns.
+/// Returns the given columns of a table, row by row.
 fn rows<const N: usize>(film: &Value, table: &str, columns: [&str; N]) -> Vec<[i64; N]> {
     let column = |name: &str| film[table][name].as_array().unwrap_or_else(|| panic!("{table}.{name}"));
     let count = column(columns[0]).len();
@@ -131,10 +131,10 @@ fn each_frame_has_a_way_and_a_cause_above_it() {
         assert!(taken <= report.frames && taken * 10 > report.frames * 8, "{taken} of {}", report.frames);
         for (at, [_, from, _, _, cause, _]) in frames.iter().enumerate() {
             assert!((0..=at as i64).contains(cause));
-            // Who sends something has been given its cause.
+            // A frame's cause was received by that frame's sender.
             assert!(*cause == 0 || frames[at - *cause as usize][2] == *from);
         }
-        // Only answers to what was asked before the film began: at most one on each way.
+        // Only responses to requests from before the film started are unknown: at most one per direction.
         let unknown: Vec<_> = frames.iter().filter(|frame| frame[3] < 0).collect();
         let ways: SortedSet<_> = unknown.iter().map(|frame| (frame[1], frame[2])).collect();
         assert!(
@@ -155,7 +155,8 @@ fn a_copy_has_the_key_of_its_original() {
     let copier = names.iter().position(|name| name == "copier").unwrap() as i64;
     let copies =
         rows(&film, "messages", ["process", "number", "key"]).into_iter().filter(|row| row[0] == copier);
-    // It copies one partition from its start, in order, and the first fifty in one transaction.
+    // The copier reads one partition in order from its start, and copies the first fifty records in one
+    // transaction.
     let keys: Vec<i64> = copies.take(50).map(|[.., key]| key).collect();
     assert_eq!(keys, (0..50).map(|number| number % 3).collect::<Vec<_>>());
 }
@@ -172,8 +173,8 @@ fn settings_are_told_as_they_stand_and_as_they_change() {
     assert!(facts(&film, "topic").any(|fact| fact["topic"] == "purchases" && fact["exists"] == true));
 }
 
-/// What is told of a producer whose messages were made each 100 ms and answered at these times, in milliseconds: how many
-/// waited, since when and until when.
+/// Returns the waits (message count, start and end) of a producer that created a message every 100 ms and got
+/// responses at the given times, in milliseconds.
 fn waits(answers: &[u64], change: impl Fn(&mut [Message])) -> Vec<(u64, u64, u64)> {
     let ms = |at: u64| at * 1_000_000;
     let one = |(number, answer): (usize, &u64)| Message {

@@ -1,4 +1,5 @@
-//! The labs through the library: every one ends as it promises, over a few seeds; `highwater sweep` runs a thousand.
+//! Runs the labs through the library: each must end as it expects, over a few seeds. `highwater sweep` runs a
+//! thousand.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -26,7 +27,7 @@ fn passes(scenario: &Scenario, seed: u64) {
     assert_no_burst(scenario, &report);
 }
 
-/// A rate above that of the producers is the burst of a backlog, which does not show that traffic continues.
+/// A rate above the producers' own is a backlog being flushed, which does not show that traffic continues.
 fn assert_no_burst(scenario: &Scenario, report: &reports::RunReport) {
     let rate = |client: &Client| match client.kind {
         ClientKind::Producer { rate, .. } => rate * client.processes().len() as f64,
@@ -53,7 +54,7 @@ fn course_exercises_expect_steady_traffic() {
     }
 }
 
-/// The scenarios of a folder, all their variants.
+/// Loads all scenarios of a folder, with all their variants.
 fn all_of(folder: &str) -> Vec<Scenario> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios").join(folder);
     let paths = std::fs::read_dir(folder).unwrap().map(|file| file.unwrap().path());
@@ -80,7 +81,7 @@ fn every_lab_and_variant_ends_as_it_promises() {
     }
 }
 
-/// The file by which the scenario format is explained.
+/// Runs the example with which the manual explains the scenario format.
 #[test]
 fn the_example_of_the_format_ends_as_it_promises() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/example.json");
@@ -99,7 +100,7 @@ fn whoever_dies_at_whatever_instant() {
     }
 }
 
-/// Virtual seconds from a step to the first timeline entry that contains a text.
+/// Returns the virtual seconds from a step to the first timeline entry that contains `text`.
 fn seconds_from(report: &reports::RunReport, step: &str, text: &str) -> f64 {
     let at = |t: &str| {
         report.timeline.iter().find(|e| e.text.contains(t)).unwrap_or_else(|| panic!("no {t}")).at_seconds
@@ -123,7 +124,7 @@ fn a_kill_takes_nine_seconds_and_a_stop_less_than_one() {
     }
 }
 
-/// Plays a scenario up to a step, clones world and player there, and plays both on.
+/// Runs a scenario up to a step, clones the world and the runner there, and runs both to the end.
 fn digests_of_a_clone(scenario: &Scenario, seed: u64, at: usize) -> (String, String) {
     let scenario = Arc::new(scenario.clone());
     let player = ScenarioRunner::new(scenario.clone(), seed);

@@ -15,7 +15,7 @@ use sim::runner::{self, RunOptions};
 use sim::scenario::{self, Scenario};
 use sim::world::World;
 
-/// Asks for the exemptions of some subjects after the last step.
+/// Queries the exemptions of the given subjects after the last step.
 struct Probe {
     subjects: Vec<Subject>,
     found: Vec<Option<Excuse>>,
@@ -202,7 +202,7 @@ fn a_damaged_partition_of_the_offsets_topic_does_not_exempt_the_rest_of_the_clus
         let mut document = stranded(&[]);
         document["cluster"]["config"] =
             json!({ "offsets.topic.replication.factor": 1, "offsets.topic.num.partitions": 3 });
-        // It has no group, and does not reach the end of its partition in time.
+        // This consumer has no group, and does not reach the end of its partition in time.
         document["clients"]["slow"] = json!({ "consumer": {
             "partitions": ["payments-0"], "from": "beginning", "processing": "2s", "start": "later",
             "config": { "max.poll.records": 1 },

@@ -1,4 +1,5 @@
-//! All tests of the simulator in one program: they are linked once, and a test that takes long has others beside it.
+//! All integration tests of the simulator, in one binary so that they are linked once and slow tests run in
+//! parallel with the others.
 
 mod anomalies;
 mod chaos;

@@ -1,4 +1,4 @@
-//! Nodes, their settings and their listeners through the front door, each as Apache Kafka 4.3.1 does it.
+//! End-to-end tests of nodes, their settings and their listeners, which must behave as in Apache Kafka 4.3.1.
 
 use std::path::Path;
 
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use sim::runner::{self, RunOptions};
 use sim::scenario;
 
-/// Plays steps on a cluster; they must hold.
+/// Runs steps on a cluster, and asserts that they pass.
 fn play(cluster: &Value, topics: &Value, clients: &Value, steps: &Value) {
     let sheet = json!({
         "title": "Nodes", "cluster": cluster, "topics": topics, "clients": clients, "steps": steps,
@@ -15,7 +15,7 @@ fn play(cluster: &Value, topics: &Value, clients: &Value, steps: &Value) {
     let sheet = scenario::parse(Path::new("nodes.json"), sheet.to_string()).unwrap_or_else(|e| panic!("{e}"));
     let options = RunOptions::of_seed(1);
     let report =
-        runner::run(&sheet.variant(None).expect("the sheet as it stands"), &options).expect("it runs").report;
+        runner::run(&sheet.variant(None).expect("the base scenario is valid"), &options).expect("it runs").report;
     assert_eq!(report.verdict, Verdict::Pass, "{}", reports::terminal::render(&report));
 }
 
@@ -33,7 +33,7 @@ fn a_broker_that_returns_within_its_session_waits_for_its_end() {
         { "kill": "broker-3" },
         { "start": "broker-3" },
         { "expect": isr(2), "within": "21s" },
-        // It asks every two seconds, however often it was refused.
+        // The broker retries every two seconds, however often it was rejected.
         { "expect": isr(3), "within": "4s" },
     ]);
     let stopped = json!([

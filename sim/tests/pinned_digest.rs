@@ -1,18 +1,19 @@
-//! One digest is pinned: a run that changes, changes on purpose, and CHANGELOG.md says why under "Determinism".
+//! Pins one digest, so that runs change only on purpose. CHANGELOG.md must give the reason under
+//! "Determinism".
 
 use std::path::Path;
 
 use sim::runner::{self, RunOptions};
 use sim::scenario;
 
-/// Of `highwater run stop-broker-1 --seed 7`.
+/// Digest of `highwater run stop-broker-1 --seed 7`.
 const PINNED: &str = "b3e39cb631eb53d3e68e5ee299e00fb4b2";
 
 #[test]
 fn the_pinned_digest_is_as_it_was() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the workspace");
     let sheet = scenario::load(&root.join("scenarios/labs/stop-broker-1.json")).expect("it loads");
-    let scenario = sheet.variant(None).expect("the sheet as it stands");
+    let scenario = sheet.variant(None).expect("the base scenario is valid");
     let options = RunOptions::of_seed(7);
     let digest = runner::run(&scenario, &options).expect("it runs").report.digest;
     assert_eq!(
@@ -20,6 +21,6 @@ fn the_pinned_digest_is_as_it_was() {
         "stop-broker-1 with seed 7 runs otherwise than before. If that is meant: pin the new digest here, and say in \
          CHANGELOG.md under \"Determinism\" what moved it"
     );
-    let changelog = std::fs::read_to_string(root.join("CHANGELOG.md")).expect("it is there");
+    let changelog = std::fs::read_to_string(root.join("CHANGELOG.md")).expect("CHANGELOG.md exists");
     assert!(changelog.contains(PINNED), "CHANGELOG.md names another digest");
 }

@@ -1,5 +1,5 @@
-//! Quotas of clients through the front door: `kafka-configs` sets them, and a producer and a consumer take as long as they
-//! say.
+//! End-to-end tests of client quotas: `kafka-configs` sets them, and they limit the throughput of a producer
+//! and a consumer.
 
 use std::path::Path;
 
@@ -8,9 +8,9 @@ use serde_json::{Value, json};
 use sim::runner::{self, RunOptions};
 use sim::scenario;
 
-/// Bytes a second.
+/// Bytes per second.
 const QUOTA: f64 = 10_240.0;
-/// Messages, and about as many bytes for each on their way.
+/// Number of messages; `SIZE` is about the size of each on the wire.
 const COUNT: u32 = 600;
 const SIZE: u32 = 1_000;
 
@@ -26,7 +26,7 @@ fn run(clients: &Value, steps: &Value) -> RunReport {
     let sheet = scenario::parse(Path::new("quota.json"), sheet.to_string()).unwrap_or_else(|e| panic!("{e}"));
     let options = RunOptions::of_seed(1);
     let report =
-        runner::run(&sheet.variant(None).expect("the sheet as it stands"), &options).expect("it runs").report;
+        runner::run(&sheet.variant(None).expect("the base scenario is valid"), &options).expect("it runs").report;
     assert_eq!(report.verdict, Verdict::Pass, "{}", reports::terminal::render(&report));
     let told = report.timeline.iter().filter(|entry| entry.text.contains("_byte_rate, throttled for "));
     assert_eq!(told.count(), 1, "the timeline tells of it once");
@@ -41,13 +41,13 @@ fn quota_of(key: &str, client: &str) -> Value {
     json!({ "command": line, "prints": [format!("Completed updating config for client {client}.")] })
 }
 
-/// From the end of one step to the end of another, in virtual seconds.
+/// Returns the virtual seconds from the end of one step to the end of another.
 fn between(report: &RunReport, from: usize, to: usize) -> f64 {
     report.steps[to].at_seconds - report.steps[from].at_seconds
 }
 
-/// What a whole window is worth may go through at once; else it is the quota, give or take what a sample is. Kafka 4.3.1
-/// takes 63 s for what the producer does here.
+/// One full window's worth of bytes may pass at once. The rest passes at the quota's rate, within one sample.
+/// Kafka 4.3.1 takes 63 s for this producer's workload.
 fn as_the_quota_says(seconds: f64) {
     let all = f64::from(COUNT * SIZE) / QUOTA;
     assert!((all - 11.0..=all * 1.1).contains(&seconds), "{seconds} s, with a quota worth {all} s");
@@ -55,7 +55,7 @@ fn as_the_quota_says(seconds: f64) {
 
 #[test]
 fn throttle_time_does_not_count_against_the_request_timeout() {
-    // Each message is worth five seconds of the quota, and five requests are in flight.
+    // Each message uses five seconds of the quota, and five requests are in flight.
     let clients = json!({ "shop": { "producer": {
         "topic": "t", "rate": "20/s", "count": 10, "size": "50KiB", "start": "later",
         "config": { "client.id": "shop", "enable.idempotence": false, "request.timeout.ms": 10000 },

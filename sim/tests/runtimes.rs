@@ -1,4 +1,4 @@
-//! The world runs in madsim, or without any runtime: a run is the same in both.
+//! A run is identical under madsim and under the plain runtime.
 #![cfg(madsim)]
 
 use std::path::Path;
@@ -14,7 +14,7 @@ fn every_lab_has_one_digest_in_both_runtimes() {
     for entry in std::fs::read_dir(labs).expect("the labs") {
         let path = entry.expect("an entry").path();
         let sheet = scenario::load(&path).unwrap_or_else(|e| panic!("{e}"));
-        let scenario = sheet.variant(None).expect("the sheet as it stands");
+        let scenario = sheet.variant(None).expect("the base scenario is valid");
         let options = RunOptions::of_seed(3);
         let digest = |runtime| {
             runner::run(&scenario, &RunOptions { runtime, ..options.clone() }).expect("it runs").report.digest

@@ -1,4 +1,4 @@
-//! Scenario files from the outside: what comes with the project loads, what is broken is refused with its message.
+//! The bundled scenario files load, and broken files are rejected with the expected message.
 
 use std::path::{Path, PathBuf};
 
@@ -45,7 +45,8 @@ fn every_scenario_of_the_project_loads_with_all_its_variants() {
     assert!(seen > 0, "no scenario found");
 }
 
-/// Each broken file in `tests/broken` has its message beside it. `UPDATE_EXPECTED=1 cargo test` writes the messages.
+/// Each broken file in `tests/broken` has its expected message next to it. `UPDATE_EXPECTED=1 cargo test`
+/// rewrites the messages.
 #[test]
 fn broken_files_are_refused_with_their_messages() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/broken");

@@ -1,5 +1,5 @@
-//! Every single fault through the front door: each scenario in `scenarios/single-faults` and each of its variants ends as
-//! it promises, and what cannot be is refused in words.
+//! End-to-end tests of each kind of fault: every scenario in `scenarios/single-faults` passes in all its
+//! variants, and impossible steps are rejected with a message.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ fn run(scenario: &scenario::Scenario, seed: u64) -> RunReport {
     runner::run(scenario, &options).unwrap().report
 }
 
-/// The sheet of one kind of fault, with all its variants.
+/// Runs the scenario for one kind of fault, with all its variants.
 fn ends_as_it_promises(name: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../scenarios/single-faults/{name}.json"));
     let sheet = scenario::load(&path).unwrap_or_else(|e| panic!("{e}"));
@@ -106,7 +106,7 @@ fn a_hostile_client_does_all_that_it_can() {
     assert!(counts.answered > 100 && counts.closed > 100, "{counts:?}");
 }
 
-/// Plays one step on a small cluster: how it ended, in words.
+/// Runs one step on a small cluster, and describes how it ended.
 fn step(step: &str) -> String {
     let text = format!(
         r#"{{

@@ -1,5 +1,5 @@
-//! Labs have teeth: without a step that does something, some expectation of the lab does not hold. Otherwise the lab
-//! would say the same of a cluster in which nothing of the kind happened.
+//! Every step of a lab that changes something matters: without it, some expectation of the lab fails.
+//! Otherwise the lab would pass just as well on a cluster to which nothing happened.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use sim::runner::{RunFailure, ScenarioRunner};
 use sim::scenario::{self, Scenario, Step, Verb, Who};
 use sim::world;
 
-/// Steps that are there to be looked at, and say so in their note: lab, and what the step does.
+/// Steps that exist only for demonstration, as their notes say: the lab and the step's action.
 const LOOKED_AT: &[(&str, &str)] = &[
     ("consumer-group-of-two", "stop shop"),
     ("coordinator-fails-over", "stop shop"),
@@ -28,7 +28,7 @@ const LOOKED_AT: &[(&str, &str)] = &[
     ("truncation", "stop shop"),
 ];
 
-/// Words of commands that change something.
+/// Arguments that mark a command as changing something.
 const CHANGES: &[&str] = &[
     "--create",
     "--alter",
@@ -49,7 +49,8 @@ const CHANGES: &[&str] = &[
     "kafka-producer-perf-test",
 ];
 
-/// What a step does to the cluster or its clients, in a few words; `None` if it only waits, looks, or is to be refused.
+/// Summarizes a step's effect on the cluster or its clients. Returns `None` if the step only waits, only
+/// inspects, or is expected to be rejected.
 fn does(step: &Step) -> Option<String> {
     let names = |whom: &[Who]| whom.iter().map(Who::to_string).collect::<Vec<_>>().join(", ");
     match &step.verb {
@@ -65,7 +66,7 @@ fn does(step: &Step) -> Option<String> {
     }
 }
 
-/// Who goes down by a step.
+/// Returns the targets that a step takes down.
 fn takes_down(step: &Step) -> &[Who] {
     match &step.verb {
         Verb::Kill(whom) | Verb::Stop(whom, _) | Verb::PowerOff(whom, _) | Verb::Pause(whom) => whom,
@@ -73,7 +74,8 @@ fn takes_down(step: &Step) -> &[Who] {
     }
 }
 
-/// The lab without one of its steps. Who is not taken down by it needs no start after it.
+/// Returns the lab without one of its steps, and without the later start of any process that this step takes
+/// down.
 fn without(scenario: &Scenario, at: usize) -> Scenario {
     let mut less = scenario.clone();
     let taken = less.steps.remove(at);
@@ -97,7 +99,7 @@ fn without(scenario: &Scenario, at: usize) -> Scenario {
     less
 }
 
-/// Whether a run ends as the lab promises.
+/// Returns true if a run ends as the lab expects.
 fn holds(scenario: &Scenario, seed: u64) -> bool {
     let player = ScenarioRunner::new(Arc::new(scenario.clone()), seed);
     let world = build::world(scenario, seed).unwrap();

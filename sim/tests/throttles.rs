@@ -1,4 +1,4 @@
-//! Replication throttles through the front door: `kafka-reassign-partitions --throttle`, then `--verify`.
+//! End-to-end test of replication throttles: `kafka-reassign-partitions --throttle`, then `--verify`.
 
 use std::path::Path;
 
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use sim::runner::{self, RunOptions};
 use sim::scenario;
 
-/// 500 KB move from broker-1 to broker-3, as a scenario file.
+/// Builds a scenario that moves 500 KB from broker-1 to broker-3.
 fn scenario(throttle: &str, of_throttle: &[&str]) -> Value {
     let tool =
         "kafka-reassign-partitions --bootstrap-server broker-1:9092 --reassignment-json-file move.json";
@@ -41,7 +41,7 @@ fn scenario(throttle: &str, of_throttle: &[&str]) -> Value {
     })
 }
 
-/// How many virtual seconds the copy takes.
+/// Returns the duration of the move, in virtual seconds.
 fn move_takes(sheet: &Value, seed: u64) -> f64 {
     let sheet = scenario::parse(Path::new("throttled-move.json"), sheet.to_string())
         .unwrap_or_else(|e| panic!("{e}"));

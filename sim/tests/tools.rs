@@ -1,5 +1,5 @@
-//! Tools that go on until they are stopped, and tools that are members of a group, through the front door: against a
-//! cluster of three with a topic that somebody has produced to, whole and broken.
+//! End-to-end tests of tools that run until they are stopped, and of tools that join a group. They run
+//! against three brokers with a populated topic, both healthy and with faults.
 
 use std::path::Path;
 
@@ -10,8 +10,8 @@ use sim::scenario;
 
 const BROKERS: &str = "broker-1:9092,broker-2:9092,broker-3:9092";
 
-/// The output of the last command of these steps, once the producer has sent so much. A tool that goes on is stopped
-/// when its time is over, and the sheet ends there.
+/// Runs `steps` after `producer` has sent its messages, and returns the output of the last command. A tool
+/// that keeps running is stopped at its timeout, which ends the scenario.
 fn last_output(producer: Value, steps: &[Value]) -> CommandOutput {
     let sheet = json!({
         "title": "Tools",
@@ -30,7 +30,7 @@ fn last_output(producer: Value, steps: &[Value]) -> CommandOutput {
     output.unwrap_or_else(|| panic!("no command was run:\n{page}"))
 }
 
-/// Three hundred messages, and no more.
+/// A producer of exactly 300 messages.
 fn three_hundred() -> Value {
     json!({ "topic": "purchases", "rate": "100/s", "count": 300 })
 }
@@ -42,7 +42,7 @@ fn verify(seconds: u32) -> Value {
     json!({ "command": command, "timeout": format!("{seconds}s") })
 }
 
-/// What the tool said after each interval, without the time: the lag and the offset.
+/// Parses the lag and the offset from each of the tool's periodic reports.
 fn reports_of(output: &CommandOutput) -> Vec<(i64, i64)> {
     let mut lines = output.stdout.lines();
     let first = lines.next().unwrap_or_default();
@@ -66,19 +66,20 @@ fn replicas_that_agree_have_no_lag() {
     assert_eq!(output.exit, Some(143), "it goes on until it is stopped");
 }
 
-/// Its connections are refused at once, and after its session no metadata names it; the others are compared every round,
-/// and what it lacks is verified by nobody.
+/// Connections to the dead broker are refused immediately, and it disappears from the metadata once its
+/// session expires. The other replicas are compared in every round; the data that it lacks is not verified.
 #[test]
 fn a_dead_broker_holds_up_no_verification() {
     let dead = json!({ "kill": "broker-3" });
     let output = last_output(three_hundred(), &[json!({ "wait": "8s" }), dead, verify(20)]);
     let reports = reports_of(&output);
     assert!(reports.len() >= 5, "{}", output.stdout);
-    // All that was ever written to the partition with the most of it, from its beginning.
+    // The lag is the size of the largest partition, counted from its start.
     assert!(reports.iter().all(|(lag, offset)| *lag >= 100 && *offset == 0), "{}", output.stdout);
 }
 
-/// broker-3 lives and answers, and hears nothing from its leaders: what they go on with is in two replicas.
+/// broker-3 is up and responds, but receives nothing from its leaders, so new records reach only two
+/// replicas.
 #[test]
 fn a_replica_that_lags_is_told_by_how_much() {
     let producer = json!({ "topic": "purchases", "rate": "100/s", "count": 1500 });
@@ -111,12 +112,13 @@ fn consume(extra: &str) -> Value {
     json!({ "command": command, "timeout": "100s" })
 }
 
-/// The lines of JSON of one name.
+/// Returns the JSON lines with the given name.
 fn told<'a>(lines: &'a [Value], name: &str) -> Vec<&'a Value> {
     lines.iter().filter(|line| line["name"] == name).collect()
 }
 
-/// Checks that it told of 300 records once each, committed them, and left; gives all lines.
+/// Checks that the tool reported each of 300 records once, committed them, and left the group. Returns all
+/// lines.
 fn consumed_all(output: &CommandOutput) -> Vec<Value> {
     assert_eq!(output.exit, Some(0), "{}\n{}", output.stdout, output.stderr);
     let lines: Vec<Value> = output.stdout.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
@@ -155,7 +157,7 @@ fn a_verifiable_consumer_reads_commits_and_leaves() {
     }
 }
 
-/// Two partitions have no leader when the tool begins, and then another one.
+/// Two partitions have no leader when the tool starts, and then get a new one.
 #[test]
 fn a_verifiable_consumer_reads_all_although_a_broker_dies() {
     let dead = json!({ "kill": "broker-1" });
@@ -165,7 +167,7 @@ fn a_verifiable_consumer_reads_all_although_a_broker_dies() {
 
 // --- others
 
-/// 1,000 records in transactions of 200 ms, and all of them are committed.
+/// Sends 1,000 records in transactions of 200 ms, all of which must be committed.
 #[test]
 fn a_producer_test_in_transactions_commits_all() {
     let perf = format!(

@@ -1,4 +1,4 @@
-//! Events that come with every batch are heard where they lie, unless a film is made. The report is the same.
+//! Per-batch events take the traffic fast path unless a film is recorded. The report is the same either way.
 
 use std::path::Path;
 
@@ -13,7 +13,7 @@ fn a_run_tells_the_same_however_its_traffic_is_heard() {
         ["labs/acks-1-loses", "labs/consumer-group-of-two", "labs/transaction-torn", "chaos/chaos-small"]
     {
         let sheet = scenario::load(&scenarios.join(format!("{name}.json"))).unwrap_or_else(|e| panic!("{e}"));
-        let scenario = sheet.variant(None).expect("the sheet as it stands");
+        let scenario = sheet.variant(None).expect("the base scenario is valid");
         let report = |film| {
             let outcome =
                 runner::run(&scenario, &RunOptions { film, ..RunOptions::of_seed(3) }).expect("it runs");

@@ -1,4 +1,5 @@
-//! Real nodes and a real producer in the simulated world: they elect, register, replicate, fail over and return.
+//! Real nodes and a real producer in the simulated world: election, registration, replication, failover and
+//! recovery.
 
 use std::any::Any;
 use std::sync::Arc;
@@ -134,7 +135,7 @@ fn lab(seed: u64) -> World {
     world
 }
 
-/// What the story counts.
+/// Counts of the events that the test observes.
 #[derive(Clone, Debug, Default, PartialEq)]
 struct Told {
     acked: usize,
@@ -206,7 +207,7 @@ fn a_cluster_fails_over_and_its_digest_is_that_of_its_clone() {
     for partition in topic.partitions.values() {
         assert_eq!(partition.isr.len(), 3, "{partition:?}");
     }
-    // Replicas hold the same bytes once.
+    // Replicas share their bytes in memory.
     let files = |host| world.disk(world.host(host).unwrap()).used() as usize;
     let all: usize = ["broker-1", "broker-2", "broker-3", "controller-101"].map(files).iter().sum();
     assert!(world.disk_bytes_held() < all * 2 / 3, "{} of {all}", world.disk_bytes_held());

@@ -3,10 +3,10 @@
 use codecs::StdCodecs;
 use wire::{Codecs, Compression};
 
-/// The files of the archive: path and content, sorted by path.
+/// Returns the path and contents of each file in the archive, sorted by path.
 pub fn files() -> Vec<(String, Vec<u8>)> {
     let archive = include_bytes!("kafka-4.3.1-disks.tar.zst");
-    let tar = StdCodecs.decompress(Compression::Zstd, archive, 8 << 20).expect("the archive is whole");
+    let tar = StdCodecs.decompress(Compression::Zstd, archive, 8 << 20).expect("the archive is intact");
     let mut files = Vec::new();
     let mut at = 0;
     while at + 512 <= tar.len() && tar[at] != 0 {
@@ -25,7 +25,7 @@ pub fn files() -> Vec<(String, Vec<u8>)> {
     files
 }
 
-/// One file of the archive.
+/// Returns the contents of one file in the archive.
 pub fn file(path: &str) -> Vec<u8> {
     let found = files().into_iter().find(|(name, _)| name == path);
     found.unwrap_or_else(|| panic!("{path} is not in the archive")).1

@@ -1,4 +1,4 @@
-//! DescribeCluster (KIP-700, KIP-919): the brokers, or the controllers, and who of them is the controller.
+//! DescribeCluster (KIP-700, KIP-919): lists the brokers or the controllers, and the controller id.
 
 use alloc::borrow::Cow;
 use alloc::format;
@@ -11,7 +11,7 @@ use wire::messages::{DescribeClusterRequest, DescribeClusterResponse};
 use super::{CLUSTER_OPERATIONS, NO_OPERATIONS, View};
 use crate::io::Listener;
 
-/// The kinds of endpoints, as requests and responses number them.
+/// Returns the wire id and the name of a listener's endpoint type.
 fn endpoint_type(listener: Listener) -> (i8, &'static str) {
     match listener {
         Listener::Broker | Listener::Client(_) => (1, "BROKER"),
@@ -19,8 +19,8 @@ fn endpoint_type(listener: Listener) -> (i8, &'static str) {
     }
 }
 
-/// Answers a request that came in on `listener`. `controller` is the quorum's leader; `chance` chooses the broker that a
-/// broker tells instead.
+/// Handles a request received on `listener`. `controller` is the quorum leader; a broker reports an unfenced
+/// broker instead, selected by `random`.
 pub fn answer<'a>(
     view: View<'a>,
     listener: Listener,
@@ -57,7 +57,7 @@ pub fn answer<'a>(
         Listener::Broker | Listener::Client(_) => view.some_alive_broker(chance),
         Listener::Controller => controller.unwrap_or(-1),
     };
-    // Who the controller is may be known before its registration is: it is not told then.
+    // The leader may be known before its registration is. It is reported as -1 until then.
     let known = nodes.iter().any(|n| n.broker_id == controller);
     DescribeClusterResponse {
         endpoint_type: own,

@@ -19,7 +19,7 @@ use super::{View, is_valid_topic};
 use crate::config::{Described, Dynamic};
 use crate::metadata::ResourceType;
 
-/// Answers a DescribeConfigs request.
+/// Handles a DescribeConfigs request.
 pub fn answer<'a>(view: View<'a>, request: &'a DescribeConfigsRequest<'a>) -> DescribeConfigsResponse<'a> {
     let results = request.resources.iter().map(|resource| match describe(view, resource) {
         Ok(described) => DescribeConfigsResult {
@@ -73,7 +73,7 @@ fn describe(
     }
 }
 
-/// Why a topic's name is invalid (`Topic.validate`).
+/// Returns the error message for an invalid topic name (`Topic.validate`).
 pub(crate) fn invalid_topic(name: &str) -> String {
     match name {
         "" => "Topic name is invalid: the empty string is not allowed".into(),
@@ -120,7 +120,7 @@ fn told<'a>(
         .collect()
 }
 
-/// Answers a ListConfigResources request; version 0 knows client metrics only.
+/// Handles a ListConfigResources request. Version 0 lists only client metrics resources.
 pub fn list<'a>(
     view: View<'a>,
     version: i16,

@@ -1,41 +1,38 @@
-//! An error code with its text, as responses carry them.
+//! An error code with its message, as carried in responses.
 
 use alloc::borrow::Cow;
 use alloc::string::{String, ToString};
 use wire::ErrorCode;
 
-/// Why the controller refuses something: Kafka's code and, where it has one of its own, Kafka's text.
+/// A controller error: Kafka's error code and, if Kafka has a specific one, its message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ApiError {
-    /// The code.
     pub code: ErrorCode,
-    /// The text. Absent where Kafka leaves it out and clients show the code's own.
+    /// `None` where Kafka omits the message and clients show the code's default.
     pub message: Option<String>,
 }
 
 impl ApiError {
-    /// An error with a text.
     pub fn new(code: ErrorCode, message: impl Into<String>) -> ApiError {
         ApiError { code, message: Some(message.into()) }
     }
 
-    /// An error without a text.
     pub fn bare(code: ErrorCode) -> ApiError {
         ApiError { code, message: None }
     }
 
-    /// The text as messages carry it.
+    /// Returns the message in the form that responses use.
     pub fn text(&self) -> Option<Cow<'static, str>> {
         self.message.clone().map(Cow::Owned)
     }
 
-    /// An error with the code's own text.
+    /// Creates an error with the code's default message.
     pub fn standard(code: ErrorCode) -> ApiError {
         ApiError::new(code, code.message().to_string())
     }
 }
 
-/// The code and the text of a result.
+/// Returns the error code and message of a result.
 pub(crate) fn code_and_text(result: &Result<(), ApiError>) -> (i16, Option<Cow<'static, str>>) {
     match result {
         Ok(()) => (ErrorCode::NONE.0, None),
@@ -43,7 +40,7 @@ pub(crate) fn code_and_text(result: &Result<(), ApiError>) -> (i16, Option<Cow<'
     }
 }
 
-/// A name from a request that outlives it.
+/// Copies a name from a request so that it outlives the request.
 pub(crate) fn owned(name: &str) -> Cow<'static, str> {
     Cow::Owned(name.into())
 }

@@ -1,8 +1,9 @@
-//! Requests that a broker passes on to the active controller in an Envelope (KIP-590), and topics that it asks the
-//! controller to make because a client asked for their metadata.
+//! Forwarding of requests to the active controller in an Envelope (KIP-590), and automatic creation of topics
+//! named in Metadata requests.
 //!
-//! Follows `ForwardingManager` and `AutoTopicCreationManager`: an Envelope that meets a controller that is no longer
-//! active, or none at all, is sent again until its time is up; then the client is told REQUEST_TIMED_OUT.
+//! Follows `ForwardingManager` and `AutoTopicCreationManager`. If there is no active controller, or the
+//! target is no longer active, the Envelope is retried until it expires; the client then gets
+//! REQUEST_TIMED_OUT.
 
 use alloc::borrow::Cow;
 use alloc::string::{String, ToString};
@@ -25,14 +26,14 @@ use crate::lifecycle::{Attempt, Next};
 use crate::metadata::MetadataImage;
 use crate::net::{Call, CallOutcome, Peer, RequestToken};
 
-/// How long a request may be on its way (`NodeToControllerChannelManager` named "forwarding").
+/// Maximum time to retry a request (the `NodeToControllerChannelManager` named "forwarding").
 const RETRY_TIMEOUT: Nanos = Nanos::from_secs(60);
-/// The principal of a client that did not authenticate: `User:ANONYMOUS`, as `DefaultKafkaPrincipalBuilder` writes it.
+/// Principal of an unauthenticated client, `User:ANONYMOUS`, serialized as by `DefaultKafkaPrincipalBuilder`.
 const ANONYMOUS: &[u8] = b"\x00\x00\x05User\x0aANONYMOUS\x00\x00";
-/// The version of CreateTopics in which topics are made automatically.
+/// CreateTopics version used for automatic topic creation.
 const CREATE_TOPICS_VERSION: i16 = 7;
 
-/// A topic of a coordinator, made when it is needed first.
+/// A coordinator's topic, created on first use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum InternalTopic {
     /// `__consumer_offsets`.
@@ -42,7 +43,7 @@ pub enum InternalTopic {
 }
 
 impl InternalTopic {
-    /// Its name, and what its settings begin with.
+    /// Returns the topic name and the prefix of its broker settings.
     fn names(self) -> (&'static str, &'static str) {
         match self {
             InternalTopic::Offsets => (crate::coordinator::GROUP_TOPIC, "offsets.topic"),
@@ -50,7 +51,7 @@ impl InternalTopic {
         }
     }
 
-    /// Its `compression.type`: the coordinators compress themselves, or not at all.
+    /// Returns the topic's `compression.type`. Coordinators compress their own batches, or do not compress.
     fn compression(self) -> &'static str {
         match self {
             InternalTopic::Offsets => "producer",
@@ -59,7 +60,7 @@ impl InternalTopic {
     }
 }
 
-/// What is kept of a forwarded request until its answer comes.
+/// Context of an in-flight Envelope request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ForwardCall {
     id: u64,
@@ -67,9 +68,9 @@ pub struct ForwardCall {
 
 #[derive(Clone)]
 enum Origin {
-    /// A client, which waits for the answer.
+    /// A client that is waiting for the response.
     Client(RequestToken),
-    /// The broker itself, for these topics.
+    /// The broker itself, auto-creating these topics.
     AutoCreation(Vec<String>),
 }
 
@@ -83,24 +84,24 @@ struct Pending {
     attempt: Attempt,
 }
 
-/// The requests of this broker's clients that are on their way to the controller.
+/// Tracks the requests that this broker is forwarding to the controller.
 #[derive(Clone, Default)]
 pub struct Forwarder {
     pending: SortedMap<u64, Pending>,
     creating: SortedSet<String>,
     next_id: u64,
-    /// Not later than the next attempt that is due.
+    /// Lower bound on the time of the next attempt.
     due: Option<Instant>,
 }
 
 impl Forwarder {
-    /// Passes on a client's request: `frame` is its header and body.
+    /// Forwards a client's request. `frame` holds its header and body.
     pub fn forward(&mut self, ctx: &mut Ctx<'_>, token: RequestToken, frame: &Rope) {
         let host = ctx.net.peer_address(token.conn).and_then(ipv4).unwrap_or([127, 0, 0, 1]);
         self.begin(ctx, Origin::Client(token), frame.to_bytes(), host);
     }
 
-    /// Asks the controller to make topics that a client asked for and that are not being made already.
+    /// Sends CreateTopics for those of `names` whose creation is not already in progress.
     pub fn create_topics(&mut self, ctx: &mut Ctx<'_>, names: &[Cow<'_, str>]) {
         let mut new: Vec<String> = names.iter().map(|n| n.to_string()).collect();
         new.retain(|name| self.creating.insert(name.clone()));
@@ -111,8 +112,8 @@ impl Forwarder {
         self.create(ctx, new, topics);
     }
 
-    /// Asks the controller to make a coordinator's topic, unless it is there or being made. The controller decides
-    /// whether there are enough brokers: it also places replicas on fenced ones.
+    /// Requests creation of a coordinator's topic, unless it exists or is being created. The broker count is
+    /// left to the controller to check, because it also places replicas on fenced brokers.
     pub fn create_internal_topic(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, topic: InternalTopic) {
         let (name, _) = topic.names();
         if image.topics.topic_named(name).is_none() {
@@ -129,7 +130,7 @@ impl Forwarder {
         let client_id = ctx.config.node_id.to_string();
         let frame = encode_request(CREATE_TOPICS_VERSION, 0, Some(&client_id), &request);
         let frame = frame.expect("topic names fit into a request");
-        // Without the size: an Envelope says how long its request is.
+        // Strip the size prefix: the Envelope carries the length of its request.
         let data = frame.slice(4, frame.len() - 4).to_bytes();
         self.begin(ctx, Origin::AutoCreation(names), data, [127, 0, 0, 1]);
     }
@@ -141,7 +142,7 @@ impl Forwarder {
         self.pursue(ctx, id);
     }
 
-    /// Sends a request if it is its time.
+    /// Sends the request if its next attempt is due.
     fn pursue(&mut self, ctx: &mut Ctx<'_>, id: u64) {
         let now = ctx.now.mono;
         let Some(pending) = self.pending.get_mut(&id) else { return };
@@ -165,7 +166,7 @@ impl Forwarder {
         };
     }
 
-    /// What became of an Envelope.
+    /// Handles the outcome of an Envelope request.
     pub fn handle_outcome(&mut self, ctx: &mut Ctx<'_>, call: ForwardCall, outcome: CallOutcome) {
         let Some(pending) = self.pending.get_mut(&call.id) else { return };
         let CallOutcome::Answered { body, version } = outcome else {
@@ -189,12 +190,13 @@ impl Forwarder {
         }
     }
 
-    /// The client hears the controller's answer, or why there is none.
+    /// Completes a request by sending the controller's response, or the error, to the client.
     fn end(&mut self, ctx: &mut Ctx<'_>, id: u64, result: Result<Bytes, ErrorCode>) {
         let Some(pending) = self.pending.remove(&id) else { return };
         match (pending.origin, result) {
             (Origin::Client(token), Ok(response)) => {
-                // What the controller tells a client to wait, this broker makes it wait (`sendForwardedResponse`).
+                // The broker enforces the throttle time that the controller returned
+                // (`sendForwardedResponse`).
                 if let Some(throttle) = throttle_of(token, &response) {
                     ctx.net.throttle(token, ctx.now.mono + throttle);
                 }
@@ -202,7 +204,7 @@ impl Forwarder {
             }
             (Origin::Client(token), Err(error)) => {
                 let mut body = Reader::from_slice(&pending.data);
-                RequestHeader::decode(&mut body).expect("it was read before it was passed on");
+                RequestHeader::decode(&mut body).expect("the header was decoded before the request was forwarded");
                 let body = pending.data.slice(body.position()..);
                 fail(ctx, token, &Rope::from(body), &ApiError::standard(error));
             }
@@ -214,13 +216,13 @@ impl Forwarder {
         }
     }
 
-    /// Not later than the next time to call [`Forwarder::on_timer`].
+    /// Returns a lower bound on the next time to call [`Forwarder::on_timer`].
     #[inline]
     pub fn deadline(&self) -> Option<Instant> {
         self.due
     }
 
-    /// Tries again what is due.
+    /// Retries the requests that are due.
     pub fn on_timer(&mut self, ctx: &mut Ctx<'_>) {
         if self.due.is_none_or(|due| due > ctx.now.mono) {
             return;
@@ -233,7 +235,8 @@ impl Forwarder {
     }
 }
 
-/// The request for a topic that is created automatically (`DefaultAutoTopicCreationManager.creatableTopic`).
+/// Builds the CreateTopics entry for an auto-created topic
+/// (`DefaultAutoTopicCreationManager.creatableTopic`).
 fn creatable_topic(config: &NodeConfig, name: &str) -> CreatableTopic<'static> {
     let mut internal = [InternalTopic::Offsets, InternalTopic::Transactions].into_iter();
     if let Some(topic) = internal.find(|topic| topic.names().0 == name) {
@@ -285,7 +288,8 @@ fn send(ctx: &mut Ctx<'_>, id: u64, pending: &Pending, to: Peer) {
     ctx.net.call(ctx.now, ctx.out, to, &request, 0, timeout, call);
 }
 
-/// The time to wait in a response of the controller: those with a quota of its have it first, if the version has it.
+/// Returns the throttle time of a controller response. In the APIs subject to the controller mutation quota
+/// it is the first field, in versions that have it.
 fn throttle_of(token: RequestToken, response: &[u8]) -> Option<Nanos> {
     let since = match token.key {
         ApiKey::CreateTopics => 2,
@@ -302,7 +306,7 @@ fn throttle_of(token: RequestToken, response: &[u8]) -> Option<Nanos> {
     (ms > 0).then(|| Nanos::from_millis(ms))
 }
 
-/// The four bytes of `10.0.0.7`.
+/// Parses a dotted IPv4 address such as `10.0.0.7`.
 fn ipv4(text: &str) -> Option<[u8; 4]> {
     let mut parts = text.split('.').map(|part| part.parse::<u8>().ok());
     let mut next = || parts.next().flatten();

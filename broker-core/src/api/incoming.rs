@@ -1,4 +1,4 @@
-//! From a frame to a request: what is refused before any handler sees it.
+//! Parses request headers and rejects unsupported requests before they reach a handler.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -10,7 +10,7 @@ use wire::{ApiKey, Reader, Rope, VersionRange};
 use crate::io::Listener;
 use crate::net::{EnvelopeToken, RequestToken};
 
-/// The APIs that clients and brokers may use on a broker's listener: exactly those that are implemented.
+/// APIs enabled on a broker listener: exactly those that are implemented.
 pub const BROKER_APIS: &[ApiKey] = &[
     ApiKey::Produce,
     ApiKey::Fetch,
@@ -63,7 +63,7 @@ pub const BROKER_APIS: &[ApiKey] = &[
     ApiKey::RemoveRaftVoter,
 ];
 
-/// The APIs of a controller's listener.
+/// APIs enabled on a controller listener.
 pub const CONTROLLER_APIS: &[ApiKey] = &[
     ApiKey::Fetch,
     ApiKey::ApiVersions,
@@ -97,7 +97,7 @@ pub const CONTROLLER_APIS: &[ApiKey] = &[
     ApiKey::UpdateRaftVoter,
 ];
 
-/// The APIs of a listener.
+/// Returns the APIs enabled on a listener.
 pub fn apis(listener: Listener) -> &'static [ApiKey] {
     match listener {
         Listener::Broker | Listener::Client(_) => BROKER_APIS,
@@ -105,7 +105,7 @@ pub fn apis(listener: Listener) -> &'static [ApiKey] {
     }
 }
 
-/// The versions of an API that a listener tells; absent if it does not serve the API.
+/// Returns the versions of an API that a listener advertises, or `None` if the API is not enabled.
 pub fn advertised(key: ApiKey, listener: Listener) -> Option<VersionRange> {
     if !apis(listener).contains(&key) {
         return None;
@@ -116,7 +116,7 @@ pub fn advertised(key: ApiKey, listener: Listener) -> Option<VersionRange> {
     }
 }
 
-/// Whether a listener takes a request at a version. Not all that is told is taken: see
+/// Returns true if a listener accepts this version. Not every advertised version is accepted: see
 /// [`broker_versions`](wire::ApiInfo::broker_versions) on Produce.
 #[inline]
 fn served(key: ApiKey, version: i16, listener: Listener) -> bool {
@@ -129,29 +129,30 @@ fn served(key: ApiKey, version: i16, listener: Listener) -> bool {
     of_listener & (1 << key as i16) != 0 && key.info().stable().is_some_and(|range| range.contains(version))
 }
 
-/// A bit for each API.
+/// Returns a bit mask with one bit per API key.
 const fn mask(apis: &[ApiKey]) -> u128 {
     let (mut mask, mut i) = (0, 0);
     while i < apis.len() {
-        assert!((apis[i] as i16) < 128, "keys are bits of a u128");
+        assert!((apis[i] as i16) < 128, "API keys must be below 128 to fit the mask");
         mask |= 1 << apis[i] as i16;
         i += 1;
     }
     mask
 }
 
-/// A request that may be handled.
+/// A request whose header was accepted.
 #[derive(Debug)]
 pub struct Incoming {
-    /// To answer it with.
+    /// Identifies the request when responding.
     pub token: RequestToken,
-    /// Where its body begins in the frame.
+    /// Position of the body in the frame.
     pub body_at: usize,
-    /// An ApiVersions request of a version that nobody serves: answered in version 0, its body not looked at.
+    /// True for an ApiVersions request of an unsupported version, which gets a version 0 response without its
+    /// body being parsed.
     pub unsupported_version: bool,
 }
 
-/// Reads the header of a request. An error is why the connection must be closed.
+/// Parses a request header. On error, returns the reason for closing the connection.
 #[inline]
 pub fn read(conn: ConnId, listener: Listener, frame: &Rope) -> Result<Incoming, String> {
     let mut reader = Reader::new(frame);
@@ -169,7 +170,8 @@ pub fn read(conn: ConnId, listener: Listener, frame: &Rope) -> Result<Incoming, 
     Ok(Incoming { token, body_at: reader.position(), unsupported_version: !supported })
 }
 
-/// Reads the header of the request inside an Envelope. An error is why the Envelope is refused with INVALID_REQUEST.
+/// Parses the header of the request inside an Envelope. On error, returns the reason for rejecting the
+/// Envelope with INVALID_REQUEST.
 pub fn read_enveloped(outer: RequestToken, data: &[u8]) -> Result<Incoming, String> {
     let mut reader = Reader::from_slice(data);
     let header = RequestHeader::decode(&mut reader).map_err(|e| e.to_string())?;

@@ -1,4 +1,4 @@
-//! Metadata (3): where the brokers are and which of them lead what.
+//! Metadata (API key 3): broker endpoints and partition leaders.
 
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
@@ -14,17 +14,16 @@ use wire::sorted::SortedSet;
 use super::{CLUSTER_OPERATIONS, NO_OPERATIONS, TOPIC_OPERATIONS, View, is_internal, is_valid_topic};
 use crate::metadata::{BrokerRegistration, PartitionRegistration, TopicImage};
 
-/// The answer, and the topics that were asked for by name, may be made automatically, and are not there.
+/// A Metadata response, with the topics to auto-create.
 pub struct Answer<'a> {
-    /// The response.
     pub response: MetadataResponse<'a>,
-    /// Names without a topic, valid ones, if the client allows their automatic creation.
+    /// Valid names of requested topics that do not exist. Empty unless the client allows auto-creation.
     pub missing: Vec<Cow<'a, str>>,
 }
 
-/// Answers a request; `chance` chooses the broker that is told as the controller.
+/// Handles a Metadata request. `random` selects the broker that is reported as the controller.
 pub fn answer<'a>(view: View<'a>, version: i16, request: &'a MetadataRequest<'a>, chance: u32) -> Answer<'a> {
-    let mut answer = Answer {
+    let mut result = Answer {
         response: MetadataResponse {
             cluster_id: Some(view.cluster_id.into()),
             controller_id: view.some_alive_broker(chance),
@@ -34,34 +33,35 @@ pub fn answer<'a>(view: View<'a>, version: i16, request: &'a MetadataRequest<'a>
         missing: Vec::new(),
     };
     if let Some(invalid) = refused(version, request) {
-        answer.response.topics = invalid;
-        return answer;
+        result.response.topics = invalid;
+        return result;
     }
-    // Version 0 has no null: there an empty list asks for all.
+    // Version 0 has no null array, so an empty list requests all topics.
     let wanted = request.topics.as_deref().filter(|t| version > 0 || !t.is_empty());
-    answer.response.topics = match wanted {
+    result.response.topics = match wanted {
         None => view.image.topics.iter_by_name().map(|t| topic(view, version, t)).collect(),
         Some(topics) => {
             let ids: SortedSet<Uuid> = topics.iter().map(|t| t.topic_id).filter(|id| !id.is_zero()).collect();
             if ids.is_empty() {
-                named(view, version, request, &mut answer.missing)
+                named(view, version, request, &mut result.missing)
             } else {
                 ids.into_iter().map(|id| with_id(view, version, id)).collect()
             }
         }
     };
     if request.include_topic_authorized_operations && version >= 8 {
-        for topic in &mut answer.response.topics {
+        for topic in &mut result.response.topics {
             topic.topic_authorized_operations = TOPIC_OPERATIONS;
         }
     }
     if request.include_cluster_authorized_operations && (8..=10).contains(&version) {
-        answer.response.cluster_authorized_operations = CLUSTER_OPERATIONS;
+        result.response.cluster_authorized_operations = CLUSTER_OPERATIONS;
     }
-    answer
+    result
 }
 
-/// Before version 12 topics are asked for by name only; a request that does otherwise is refused as a whole.
+/// Before version 12, topics may only be requested by name. Returns an error for every topic if the request
+/// violates this.
 fn refused<'a>(version: i16, request: &MetadataRequest<'a>) -> Option<Vec<MetadataResponseTopic<'a>>> {
     let topics = request.topics.as_deref().filter(|_| version < 12)?;
     let wrong = |t: &wire::messages::metadata_request::MetadataRequestTopic<'_>| {
@@ -157,7 +157,7 @@ fn partition(
 ) -> MetadataResponsePartition {
     let name = view.listener;
     let alive = |id: i32| view.image.broker(id).is_some_and(|b| !b.fenced && b.listener(name).is_some());
-    // Version 0 leaves unavailable replicas out, and says so.
+    // Version 0 omits unavailable replicas and reports REPLICA_NOT_AVAILABLE.
     let tell = |ids: &[i32]| ids.iter().copied().filter(|&id| version > 0 || alive(id)).collect::<Vec<_>>();
     let (replicas, isr) = (tell(&partition.replicas), tell(&partition.isr));
     let leader = view.image.broker(partition.leader);
@@ -182,7 +182,8 @@ fn partition(
     }
 }
 
-/// The replicas whose broker is gone, fenced, without the listener, or whose log directory failed.
+/// Returns the replicas whose broker is unregistered, fenced or lacks the listener, or whose log directory
+/// has failed.
 pub(super) fn offline_replicas(view: View<'_>, partition: &PartitionRegistration) -> Vec<i32> {
     let name = view.listener;
     let online = |id: i32, broker: &BrokerRegistration| {

@@ -16,14 +16,14 @@ const EXACT: i8 = 0;
 const DEFAULT: i8 = 1;
 const SPECIFIED: i8 = 2;
 
-/// What an entity must have of one type.
+/// One component of an entity filter.
 struct Filter<'r> {
     kind: &'r str,
-    /// Absent for any; `None` for the default.
+    /// `None` matches any name; `Some(None)` matches the default entity.
     name: Option<Option<&'r str>>,
 }
 
-/// Answers a DescribeClientQuotas request.
+/// Handles a DescribeClientQuotas request.
 pub fn answer<'a>(
     view: View<'a>,
     request: &'a DescribeClientQuotasRequest<'a>,

@@ -64,7 +64,8 @@ fn partition(topic: Uuid, partition_id: i32, leader: i32) -> MetadataRecord {
     .into()
 }
 
-/// Brokers 1 and 3 live, 2 is fenced; `a` has two partitions, one of them without a leader, `b` three, `c` one.
+/// Brokers 1 and 3 are alive, 2 is fenced. Topic `a` has two partitions (one leaderless), `b` three and `c`
+/// one.
 fn image() -> MetadataImage {
     let mut records = alloc::vec![broker(1, false), broker(2, true), broker(3, false)];
     for (name, n, leaders) in [("c", 3, &[1][..]), ("a", 1, &[1, -1][..]), ("b", 2, &[3, 3, 1][..])] {
@@ -150,7 +151,7 @@ fn metadata_of_what_is_not_there() {
     assert_eq!(errors(11, &by_id), [ErrorCode::INVALID_REQUEST.0]);
 }
 
-/// The pages of a description: topics with how many partitions each, until there is no cursor.
+/// Follows the cursor to the end and returns each page's topics with their partition counts.
 fn pages(limit: i32, topics: &[&'static str]) -> Vec<String> {
     let (image, config) = (image(), config());
     let view = View {

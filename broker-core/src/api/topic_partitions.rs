@@ -1,4 +1,5 @@
-//! DescribeTopicPartitions (KIP-966): topics in pages, sorted by name, with their eligible leader replicas.
+//! DescribeTopicPartitions (KIP-966): paginated topic descriptions, sorted by name, with eligible leader
+//! replicas.
 
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
@@ -14,7 +15,7 @@ use super::metadata::offline_replicas;
 use super::{TOPIC_OPERATIONS, View, is_internal, is_valid_topic};
 use crate::metadata::{PartitionRegistration, TopicImage};
 
-/// Answers a request.
+/// Handles a DescribeTopicPartitions request.
 pub fn answer<'a>(
     view: View<'a>,
     request: &'a DescribeTopicPartitionsRequest<'a>,
@@ -52,7 +53,7 @@ pub fn answer<'a>(
     page.response
 }
 
-/// The whole request is INVALID_REQUEST: each topic says so.
+/// Builds a response with INVALID_REQUEST for every requested topic.
 fn refused<'a>(request: &'a DescribeTopicPartitionsRequest<'a>) -> DescribeTopicPartitionsResponse<'a> {
     let topic = |name: &'a str| DescribeTopicPartitionsResponseTopic {
         error_code: ErrorCode::INVALID_REQUEST.0,
@@ -69,13 +70,13 @@ struct Page<'a> {
     view: View<'a>,
     from: &'a str,
     first_partition: usize,
-    /// So many partitions may still be told.
+    /// Number of partitions that still fit in the response.
     left: usize,
     response: DescribeTopicPartitionsResponse<'a>,
 }
 
 impl<'a> Page<'a> {
-    /// Adds a topic, or as much of it as there is room for. False when the page is full.
+    /// Adds as many of a topic's partitions as fit. Returns false if the page is full.
     fn add(&mut self, name: &'a str, topic: Option<&'a TopicImage>) -> bool {
         if self.left == 0 {
             self.response.next_cursor = Some(Cursor { topic_name: name.into(), partition_index: 0 });

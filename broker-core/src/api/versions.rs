@@ -12,7 +12,7 @@ use super::incoming::{advertised, apis};
 use crate::io::Listener;
 use crate::metadata::feature;
 
-/// The answer to a request of a version that is served.
+/// Handles a request of a supported version.
 pub fn answer<'a>(
     view: View<'a>,
     listener: Listener,
@@ -42,7 +42,7 @@ pub fn answer<'a>(
     finalized_features.push(finalized(feature::METADATA_VERSION, features.metadata_version()));
     ApiVersionsResponse {
         api_keys: apis(listener).iter().copied().filter_map(range).collect(),
-        // Up to version 3 a minimum of 0 must not be told: clients take it for a mistake (KAFKA-17011).
+        // Up to version 3, a minimum of 0 must not be sent: clients reject it as invalid (KAFKA-17011).
         supported_features: feature::SUPPORTED
             .iter()
             .filter(|(_, range)| version >= 4 || range.min > 0)
@@ -58,7 +58,8 @@ pub fn answer<'a>(
     }
 }
 
-/// The answer, in version 0, to a request of a version that nobody serves: it says which versions of ApiVersions are.
+/// Builds the version 0 response to a request of an unsupported version. It lists the supported versions of
+/// ApiVersions.
 pub fn unsupported(listener: Listener) -> ApiVersionsResponse<'static> {
     let own = advertised(ApiKey::ApiVersions, listener).expect("every listener serves ApiVersions");
     ApiVersionsResponse {

@@ -1,16 +1,15 @@
 //! The values of `group.consumer.assignors`. The algorithms are in the group coordinator.
 
-/// An assignor by its name in `group.consumer.assignors`.
+/// An assignor named in `group.consumer.assignors`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Assignor {
-    /// `uniform`: as many partitions for everybody.
+    /// `uniform`: an equal number of partitions for every member.
     Uniform,
     /// `range`: ranges of each topic's partitions.
     Range,
 }
 
 impl Assignor {
-    /// The assignor of this name.
     pub fn named(name: &str) -> Option<Assignor> {
         match name.trim() {
             "uniform" => Some(Assignor::Uniform),
@@ -19,7 +18,7 @@ impl Assignor {
         }
     }
 
-    /// The assignor that a broker's setting means: by its name, or by that of Kafka's class.
+    /// Parses an entry of the broker setting: an assignor name or Kafka's class name.
     pub fn configured(name: &str) -> Option<Assignor> {
         match name.trim().rsplit('.').next()? {
             "UniformAssignor" => Some(Assignor::Uniform),
@@ -28,7 +27,6 @@ impl Assignor {
         }
     }
 
-    /// Its name.
     pub fn name(self) -> &'static str {
         match self {
             Assignor::Uniform => "uniform",

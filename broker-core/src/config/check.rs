@@ -1,4 +1,4 @@
-//! What Kafka checks of a node's settings together, once each has been parsed (`KafkaConfig.validateValues`,
+//! Cross-validation of a node's parsed settings (`KafkaConfig.validateValues`,
 //! `GroupCoordinatorConfig.validate`, `ShareGroupConfig.validate`).
 
 use alloc::format;
@@ -10,7 +10,7 @@ use super::{ConfigError, NodeConfig, Voter, conflict};
 
 type Settings = &'static [&'static str];
 
-/// Refuses settings that do not go together.
+/// Rejects conflicting settings.
 pub(super) fn check(config: &NodeConfig, controller_names: &[String]) -> Result<(), ConfigError> {
     lists(config)?;
     logs(config)?;
@@ -26,12 +26,12 @@ fn require(held: bool, settings: Settings, text: &str) -> Result<(), ConfigError
     if held { Ok(()) } else { Err(conflict(settings, text)) }
 }
 
-/// A number that was given, or that a setting of another unit gives.
+/// Returns a numeric setting, which may be derived from a synonym in another unit.
 fn number(config: &NodeConfig, name: &str) -> i64 {
     config.static_number(name)
 }
 
-/// Lists that must name something.
+/// List settings that must not be empty.
 const FILLED: Settings = &[
     "advertised.listeners",
     "controller.listener.names",
@@ -76,7 +76,7 @@ fn logs(config: &NodeConfig) -> Result<(), ConfigError> {
         &["log.roll.jitter.ms"],
         "log.roll.jitter.ms must be greater than or equal to 0",
     )?;
-    // Kafka divides by the number of threads without a look at it.
+    // Kafka divides by the thread count without checking for zero.
     let threads = number(config, "log.cleaner.threads").max(1);
     require(
         number(config, "log.cleaner.dedupe.buffer.size") / threads > 1 << 20,
@@ -142,7 +142,7 @@ fn quorum(config: &NodeConfig) -> Result<(), ConfigError> {
     )
 }
 
-/// Which listeners a node of these roles has.
+/// Checks that the listeners suit the node's roles.
 fn roles(config: &NodeConfig, controller_names: &[String]) -> Result<(), ConfigError> {
     const NAMES: Settings = &["controller.listener.names", "listeners"];
     require(
@@ -200,7 +200,7 @@ fn listeners(config: &NodeConfig, controller_names: &[String]) -> Result<(), Con
     if config.roles.broker { inter_broker(config) } else { Ok(()) }
 }
 
-/// How brokers talk to one another.
+/// Checks the inter-broker listener.
 fn inter_broker(config: &NodeConfig) -> Result<(), ConfigError> {
     let names: Vec<&str> =
         config.advertised.iter().filter(|l| !l.controller).map(|l| l.name.as_str()).collect();
@@ -251,7 +251,7 @@ fn connections(config: &NodeConfig) -> Result<(), ConfigError> {
     Ok(())
 }
 
-/// Settings of groups of which the first must not be less than the second.
+/// Pairs of group settings where the first must be at least the second.
 #[rustfmt::skip]
 const AT_LEAST: &[[&str; 2]] = &[
     ["group.consumer.max.heartbeat.interval.ms", "group.consumer.min.heartbeat.interval.ms"],
@@ -281,7 +281,7 @@ const AT_LEAST: &[[&str; 2]] = &[
     ["group.share.max.share.sessions", "group.share.max.size"],
 ];
 
-/// Those of which the first must not be more than the second.
+/// Pairs where the first must be at most the second.
 #[rustfmt::skip]
 const AT_MOST: &[[&str; 2]] = &[
     ["group.consumer.heartbeat.interval.ms", "group.consumer.max.heartbeat.interval.ms"],
@@ -296,7 +296,7 @@ const AT_MOST: &[[&str; 2]] = &[
     ["group.streams.num.standby.replicas", "group.streams.max.standby.replicas"],
 ];
 
-/// Those of which the first must be less than the second.
+/// Pairs where the first must be less than the second.
 #[rustfmt::skip]
 const BELOW: &[[&str; 2]] = &[
     ["group.consumer.heartbeat.interval.ms", "group.consumer.session.timeout.ms"],

@@ -1,6 +1,7 @@
-//! What a setting is: its type, default and bounds, and how a text becomes a value.
+//! Definition of a setting (type, default, validator) and parsing of its values.
 //!
-//! Follows `org.apache.kafka.common.config.ConfigDef`; the sentences of refusals are Kafka's, since its tools print them.
+//! Follows `org.apache.kafka.common.config.ConfigDef`. Error messages match Kafka's, because its tools print
+//! them.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -8,53 +9,46 @@ use alloc::vec::Vec;
 
 use super::quota::is_valid_list;
 
-/// The type of a setting, as DescribeConfigs (version 3 and later) tells it.
+/// Type of a setting, numbered as in DescribeConfigs version 3 and later.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(i8)]
 pub enum Kind {
-    /// `true` or `false`.
     Bool = 1,
-    /// Text.
     Str = 2,
-    /// 32 bits.
     Int = 3,
-    /// 16 bits.
     Short = 4,
-    /// 64 bits.
     Long = 5,
-    /// A decimal fraction.
     Double = 6,
-    /// Comma-separated texts.
+    /// Comma-separated strings.
     List = 7,
     /// The name of a Java class.
     Class = 8,
-    /// A secret: its value is never told.
+    /// A secret whose value is never reported.
     Password = 9,
 }
 
-/// What a value must satisfy beyond its type.
+/// Constraint on a value, in addition to its type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Check {
-    /// Nothing.
     Any,
-    /// A number not below this.
+    /// Inclusive lower bound.
     AtLeast(i64),
-    /// A number within these bounds, both included.
+    /// Inclusive lower and upper bounds.
     Between(i64, i64),
-    /// One of these words; of a list, each of its elements.
+    /// The value, or each element of a list, must be one of these strings.
     OneOf(&'static [&'static str]),
-    /// One of these words, whatever the case.
+    /// Like `OneOf`, but case-insensitive.
     AnyCase(&'static [&'static str]),
     /// gzip's levels: 1 to 9, and -1 for the default.
     GzipLevel,
-    /// `*`, or replicas as partition and broker: `0:1,0:2`.
+    /// `*`, or a list of `partition:broker` pairs such as `0:1,0:2`.
     ThrottledReplicas,
 }
 
-/// Whether a setting of a node may change while it runs (KIP-226).
+/// Dynamic update mode of a node setting (KIP-226).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Update {
-    /// Only with a restart.
+    /// Requires a restart.
     ReadOnly,
     /// For one broker.
     PerBroker,
@@ -62,22 +56,17 @@ pub enum Update {
     ClusterWide,
 }
 
-/// A setting.
 #[derive(Clone, Copy, Debug)]
 pub struct ConfigKey {
-    /// Its name.
     pub name: &'static str,
-    /// Its type.
     pub kind: Kind,
-    /// Its default as text; absent if it has none.
+    /// Default value as text, if there is one.
     pub default: Option<&'static str>,
-    /// What its values must satisfy.
     pub check: Check,
-    /// Whether it may change at run time.
     pub update: Update,
     /// Internal: accepted, but not described.
     pub hidden: bool,
-    /// For a topic's setting: the node's setting that gives its default.
+    /// For a topic setting, the node setting that provides its default.
     pub server_synonym: Option<&'static str>,
 }
 
@@ -101,35 +90,28 @@ pub(super) const fn hidden(
     ConfigKey { name, kind, default, check, update, hidden: true, server_synonym: None }
 }
 
-/// A text that is no value of its setting. Shown as Kafka's `ConfigException` is.
+/// A value that is invalid for its setting. Displays like Kafka's `ConfigException`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("Invalid value {value} for configuration {name}{}{why}", if .why.is_empty() { "" } else { ": " })]
 pub struct InvalidValue {
-    /// The setting.
     pub name: String,
-    /// What was given.
     pub value: String,
-    /// In Kafka's words.
     pub why: String,
 }
 
 /// A parsed value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Value {
-    /// Of [`Kind::Bool`].
     Bool(bool),
-    /// Of the integer kinds.
     Number(i64),
-    /// Of [`Kind::Double`], in millionths, saturating.
+    /// A [`Kind::Double`] in millionths, saturating.
     Millionths(i64),
-    /// Of the textual kinds.
     Text(String),
-    /// Of [`Kind::List`].
     List(Vec<String>),
 }
 
 impl ConfigKey {
-    /// Whether its value must not be told.
+    /// Returns true if the value must not be reported.
     pub fn sensitive(&self) -> bool {
         self.kind == Kind::Password
     }
@@ -141,7 +123,7 @@ impl ConfigKey {
         Ok(value)
     }
 
-    /// The text of a value as Kafka prints it after parsing: trimmed, lists without blanks.
+    /// Returns the value as Kafka prints it after parsing: trimmed, and without spaces in lists.
     pub fn canonical(&self, text: &str) -> String {
         match parse_kind(self.kind, text) {
             Ok(Value::Bool(b)) => b.to_string(),
@@ -255,7 +237,7 @@ fn parse_kind(kind: Kind, text: &str) -> Result<Value, String> {
     })
 }
 
-/// A decimal fraction, with an optional exponent, in millionths; what does not fit saturates.
+/// Parses a decimal number with an optional exponent into millionths, saturating on overflow.
 fn millionths(text: &str) -> Option<i64> {
     let (mantissa, exponent) = match text.split_once(['e', 'E']) {
         Some((m, e)) => (m, e.parse::<i32>().ok()?),
@@ -270,7 +252,7 @@ fn millionths(text: &str) -> Option<i64> {
     if whole.len() + fraction.len() == 0 || !all.clone().all(|b| b.is_ascii_digit()) {
         return None;
     }
-    // The decimal point stands `6 + exponent` digits behind the whole part once scaled to millionths.
+    // Scaling to millionths moves the decimal point `6 + exponent` digits to the right.
     let keep = whole.len() as i64 + 6 + i64::from(exponent);
     let mut value: i64 = 0;
     let mut taken = 0;

@@ -1,7 +1,7 @@
-//! What overrides the static configuration while a node runs (KIP-226), and how it is described (KIP-133, KIP-569).
+//! Dynamic overrides of the static configuration (KIP-226), and their description (KIP-133, KIP-569).
 //!
-//! A topic's setting comes from the first of: the topic's own override; the broker's and then the cluster's override of
-//! the server's synonym; its static value; its default.
+//! A topic setting resolves in this order: the topic override; the per-broker, then the cluster-wide override
+//! of its server synonym; the synonym's static value; the default.
 
 use alloc::borrow::Cow;
 use alloc::format;
@@ -22,19 +22,17 @@ use crate::metadata::{ConfigurationsImage, ResourceType};
 /// Overrides of one resource, as committed in ConfigRecords.
 pub type Overrides = SortedMap<Arc<str>, Arc<str>>;
 
-/// The overrides that are in force for a topic (or for no topic) on one broker.
+/// The override layers that apply on one broker, optionally for one topic.
 #[derive(Clone, Copy, Default)]
 pub struct Dynamic<'a> {
-    /// Of the topic.
     pub topic: Option<&'a Overrides>,
-    /// Of this broker.
     pub broker: Option<&'a Overrides>,
-    /// Of all brokers: the resource with the empty name.
+    /// Cluster-wide broker overrides: the resource with the empty name.
     pub cluster: Option<&'a Overrides>,
 }
 
 impl<'a> Dynamic<'a> {
-    /// What is in force for a broker.
+    /// Returns the overrides that apply to broker `id`.
     pub fn of_broker(configs: &'a ConfigurationsImage, id: i32) -> Dynamic<'a> {
         Dynamic {
             topic: None,
@@ -43,19 +41,19 @@ impl<'a> Dynamic<'a> {
         }
     }
 
-    /// What is in force for a topic on a broker.
+    /// Returns the overrides that apply to `topic` on broker `id`.
     pub fn of_topic(configs: &'a ConfigurationsImage, id: i32, topic: &str) -> Dynamic<'a> {
         Dynamic { topic: configs.overrides(ResourceType::Topic, topic), ..Dynamic::of_broker(configs, id) }
     }
 
-    /// A quota of the broker that is set, for it or for all.
+    /// Returns a broker quota, if it is set for this broker or cluster-wide.
     pub fn broker_quota(&self, name: &str) -> Option<u64> {
         let set = [self.broker, self.cluster].into_iter().flatten().find_map(|layer| layer.get(name))?;
         set.trim().parse().ok()
     }
 }
 
-/// Where a value comes from, with the numbers of DescribeConfigs.
+/// Source of a value, numbered as in DescribeConfigs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(i8)]
 pub enum ConfigSource {
@@ -73,37 +71,33 @@ pub enum ConfigSource {
     Group = 8,
 }
 
-/// One of the values that a setting has or would have, the one in force first.
+/// The value of a setting in one configuration layer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Synonym {
-    /// The setting, which for a topic may be the server's.
+    /// Setting name. For a topic, this may be the server synonym.
     pub name: &'static str,
-    /// Absent for secrets.
+    /// `None` for secrets.
     pub value: Option<String>,
-    /// Where it comes from.
     pub source: ConfigSource,
 }
 
-/// A setting as DescribeConfigs tells it.
+/// A setting as reported by DescribeConfigs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Described {
-    /// Its name.
     pub name: &'static str,
-    /// Absent for null and for secrets.
+    /// `None` for null values and secrets.
     pub value: Option<String>,
-    /// Where the value comes from.
     pub source: ConfigSource,
-    /// Whether it can change only with a restart.
+    /// True if changing the setting requires a restart.
     pub read_only: bool,
-    /// Whether its value is a secret.
     pub sensitive: bool,
-    /// Its type.
     pub kind: Kind,
-    /// Every value that it has or would have, the one in force first.
+    /// Values in all layers, in order of precedence.
     pub synonyms: Vec<Synonym>,
 }
 
-/// Server settings of other units that stand in for the first when that is not set.
+/// Returns the settings that `name` falls back to when unset, each with its conversion factor to
+/// milliseconds.
 fn stand_ins(name: &str) -> &'static [(&'static str, i64)] {
     match name {
         "log.retention.ms" => &[("log.retention.minutes", 60_000), ("log.retention.hours", 3_600_000)],
@@ -115,7 +109,7 @@ fn stand_ins(name: &str) -> &'static [(&'static str, i64)] {
 }
 
 impl NodeConfig {
-    /// The value of a node's setting that is in force, as text.
+    /// Returns the effective value of a node setting as text.
     pub fn node_value<'a>(&'a self, dynamic: Dynamic<'a>, name: &str) -> Option<&'a str> {
         let overrides = [dynamic.broker, dynamic.cluster];
         let set = overrides.into_iter().flatten().find_map(|layer| layer.get(name)).map(|v| &**v);
@@ -123,9 +117,9 @@ impl NodeConfig {
         set.or_else(|| node_key(name).and_then(|k| k.default))
     }
 
-    /// The value of a topic's setting that is in force, as text. Panics if there is no such setting.
+    /// Returns the effective value of a topic setting as text. Panics on an unknown name.
     pub fn topic_value<'a>(&'a self, dynamic: Dynamic<'a>, name: &str) -> Cow<'a, str> {
-        let key = topic_key(name).unwrap_or_else(|| panic!("{name} is not a topic's setting"));
+        let key = topic_key(name).unwrap_or_else(|| panic!("{name} is not a topic setting"));
         if let Some(value) = dynamic.topic.and_then(|t| t.get(name)) {
             return Cow::Borrowed(value);
         }
@@ -142,8 +136,8 @@ impl NodeConfig {
         Cow::Borrowed(key.default.unwrap_or(""))
     }
 
-    /// A topic's number in force. What a stored override says was checked when it was set; should it not parse, as after
-    /// an upgrade, the default holds.
+    /// Returns the effective value of an integer topic setting. Overrides are validated when set; one that no
+    /// longer parses, for example after an upgrade, yields the default.
     pub fn topic_number(&self, dynamic: Dynamic<'_>, name: &str) -> i64 {
         let parse = |text: &str| match topic_key(name).map(|k| k.parse(text)) {
             Some(Ok(Value::Number(n))) => Some(n),
@@ -153,7 +147,7 @@ impl NodeConfig {
         parse(&self.topic_value(dynamic, name)).or_else(|| parse(default)).unwrap_or(0)
     }
 
-    /// A topic's fraction in force, in millionths.
+    /// Returns the effective value of a decimal topic setting, in millionths.
     pub fn topic_millionths(&self, dynamic: Dynamic<'_>, name: &str) -> i64 {
         let parse = |text: &str| match topic_key(name).map(|k| k.parse(text)) {
             Some(Ok(Value::Millionths(n))) => Some(n),
@@ -163,9 +157,9 @@ impl NodeConfig {
         parse(&self.topic_value(dynamic, name)).or_else(|| parse(default)).unwrap_or(0)
     }
 
-    /// A node's fraction in force, in millionths. Panics if there is no such setting.
+    /// Returns the effective value of a decimal node setting, in millionths. Panics on an unknown name.
     pub fn node_millionths(&self, dynamic: Dynamic<'_>, name: &str) -> i64 {
-        let key = node_key(name).unwrap_or_else(|| panic!("{name} is not a node's setting"));
+        let key = node_key(name).unwrap_or_else(|| panic!("{name} is not a node setting"));
         let parse = |text: &str| match key.parse(text) {
             Ok(Value::Millionths(n)) => Some(n),
             _ => None,
@@ -174,9 +168,9 @@ impl NodeConfig {
         parsed.or_else(|| key.default.and_then(parse)).unwrap_or(0)
     }
 
-    /// A node's number in force. Panics if there is no such setting.
+    /// Returns the effective value of an integer node setting. Panics on an unknown name.
     pub fn node_number(&self, dynamic: Dynamic<'_>, name: &str) -> i64 {
-        let key = node_key(name).unwrap_or_else(|| panic!("{name} is not a node's setting"));
+        let key = node_key(name).unwrap_or_else(|| panic!("{name} is not a node setting"));
         let parse = |text: &str| match key.parse(text) {
             Ok(Value::Number(n)) => Some(n),
             _ => None,
@@ -185,24 +179,24 @@ impl NodeConfig {
         parsed.or_else(|| key.default.and_then(parse)).unwrap_or(0)
     }
 
-    /// A node's flag in force.
+    /// Returns the effective value of a boolean node setting.
     pub fn node_flag(&self, dynamic: Dynamic<'_>, name: &str) -> bool {
-        let key = node_key(name).unwrap_or_else(|| panic!("{name} is not a node's setting"));
+        let key = node_key(name).unwrap_or_else(|| panic!("{name} is not a node setting"));
         let text = self.node_value(dynamic, name).or(key.default);
         text.is_some_and(|text| text.trim().eq_ignore_ascii_case("true"))
     }
 
-    /// A node's number as its own configuration gives it. Panics if there is no such setting.
+    /// Returns an integer node setting, ignoring dynamic overrides. Panics on an unknown name.
     pub fn static_number(&self, name: &str) -> i64 {
         self.node_number(Dynamic::default(), name)
     }
 
-    /// A topic's flag in force.
+    /// Returns the effective value of a boolean topic setting.
     pub fn topic_flag(&self, dynamic: Dynamic<'_>, name: &str) -> bool {
         self.topic_value(dynamic, name).trim().eq_ignore_ascii_case("true")
     }
 
-    /// The settings of a topic's logs on this broker.
+    /// Resolves the log configuration of a topic on this broker.
     pub fn log_config(&self, dynamic: Dynamic<'_>) -> LogConfig {
         let number = |name: &str| self.topic_number(dynamic, name);
         let policy = self.topic_value(dynamic, "cleanup.policy");
@@ -259,7 +253,7 @@ impl NodeConfig {
         TargetCompression::Fixed { codec, level }
     }
 
-    /// Every setting of a topic, sorted by name.
+    /// Describes every setting of a topic, sorted by name.
     pub fn describe_topic(&self, dynamic: Dynamic<'_>) -> Vec<Described> {
         let all = TOPIC_KEYS.iter().filter(|k| !k.hidden);
         all.map(|key| self.describe_topic_key(key, dynamic)).collect()
@@ -286,7 +280,7 @@ impl NodeConfig {
         }
     }
 
-    /// Every setting of this broker, sorted by name.
+    /// Describes every setting of this broker, sorted by name.
     pub fn describe_node(&self, dynamic: Dynamic<'_>) -> Vec<Described> {
         let all = NODE_KEYS.iter().filter(|k| !k.hidden || self.given.contains_key(k.name));
         let set = |k: &&ConfigKey| {
@@ -313,7 +307,7 @@ impl NodeConfig {
         }
     }
 
-    /// The cluster-wide overrides, as `kafka-configs --entity-default` shows them.
+    /// Describes the cluster-wide overrides, as `kafka-configs --entity-default` shows them.
     pub fn describe_cluster_default(&self, cluster: &Overrides) -> Vec<Described> {
         let known = cluster.keys().filter_map(|name| broker_key(name));
         let dynamic = Dynamic { cluster: Some(cluster), ..Dynamic::default() };
@@ -329,8 +323,8 @@ impl NodeConfig {
             .collect()
     }
 
-    /// The values of a node's setting in every layer that has one, and behind the first of them those of its stand-ins
-    /// (`ConfigHelper.configSynonyms`).
+    /// Returns the values of a node setting in every layer that has one. Values of its fallback settings are
+    /// included from the first of these on (`ConfigHelper.configSynonyms`).
     fn node_synonyms(&self, key: &'static ConfigKey, dynamic: Dynamic<'_>) -> Vec<Synonym> {
         let keys = same_thing(key);
         let layer = |source: ConfigSource| {
@@ -351,13 +345,14 @@ impl NodeConfig {
     }
 }
 
-/// The setting with all that stand for the same thing in other units, the one that counts first in front
+/// Returns the setting and its synonyms in other units, in order of precedence
 /// (`DynamicBrokerConfig.brokerConfigSynonyms`).
 fn same_thing(key: &'static ConfigKey) -> Vec<&'static ConfigKey> {
     const UNITS: [&str; 4] =
         ["log.retention.ms", "log.roll.ms", "log.roll.jitter.ms", "log.flush.interval.ms"];
     let others = |first: &str| stand_ins(first).iter().map(|(other, _)| *other);
-    // `log.flush.scheduler.interval.ms` stands in for `log.flush.interval.ms`, but is also a setting of its own.
+    // `log.flush.scheduler.interval.ms` is the fallback of `log.flush.interval.ms`, but also a setting of its
+    // own.
     let among =
         |first: &&str| *first != "log.flush.interval.ms" && others(first).any(|other| other == key.name);
     match UNITS.into_iter().find(|first| *first == key.name || among(first)) {
@@ -366,14 +361,14 @@ fn same_thing(key: &'static ConfigKey) -> Vec<&'static ConfigKey> {
     }
 }
 
-/// Checks an override of a topic's setting: in Kafka's words why it is refused (INVALID_CONFIG).
+/// Validates a topic override. The error is Kafka's message for INVALID_CONFIG.
 pub fn validate_topic(name: &str, value: &str) -> Result<(), String> {
     let Some(key) = topic_key(name) else { return Err(format!("Unknown topic config name: {name}")) };
     key.parse(value).map(|_| ()).map_err(|e| e.to_string())
 }
 
-/// Checks the settings that a topic will have together, over what this node's own configuration gives: in Kafka's words
-/// why they are refused (`LogConfig.validateTopicLogConfigValues`, INVALID_CONFIG).
+/// Cross-validates a topic's overrides on top of this node's static configuration
+/// (`LogConfig.validateTopicLogConfigValues`). The error is Kafka's message for INVALID_CONFIG.
 pub fn validate_topic_values(config: &NodeConfig, topic: &Overrides) -> Result<(), String> {
     let all = Dynamic { topic: Some(topic), ..Dynamic::default() };
     let (min, max) = (
@@ -393,9 +388,9 @@ pub fn validate_topic_values(config: &NodeConfig, topic: &Overrides) -> Result<(
     Ok(())
 }
 
-/// Checks an override of a broker's setting: in Kafka's words why it is refused (INVALID_REQUEST).
+/// Validates a broker override. The error is Kafka's message for INVALID_REQUEST.
 pub fn validate_broker_override(name: &str, value: Option<&str>, per_broker: bool) -> Result<(), String> {
-    // A setting of one listener: `listener.name.client.ssl.keystore.location`.
+    // Strip the prefix of a per-listener setting, as in `listener.name.client.ssl.keystore.location`.
     let base = match name.strip_prefix("listener.name.") {
         Some(rest) => rest.split_once('.').map_or(rest, |(_, base)| base),
         None => name,

@@ -1,17 +1,17 @@
-//! Settings that Kafka has and that change nothing here, and those that Kafka had once.
+//! Kafka settings that Highwater does not implement, and settings that Kafka has removed.
 //!
-//! Whoever sets one of them expects something: it is refused where it stands. What has its default value, or cannot be
-//! seen from outside in Kafka either (threads, buffers, metrics), is no such setting; nor are settings of TLS, SASL,
-//! tiered storage and share groups, which Kafka ignores as long as nobody switches these on.
+//! Setting one of these is rejected, because the user would expect an effect. Not rejected are default
+//! values, settings without observable effect in Kafka either (threads, buffers, metrics), and TLS, SASL,
+//! tiered storage and share group settings, which Kafka ignores while the feature is disabled.
 
 use super::listeners::protocols;
 use super::{Assignor, node_key, topic_key};
 
-/// A setting, the values that are carried out beside its default, and what is missing.
+/// A setting's name, its supported values besides the default, and the reason why others are unsupported.
 type Missing = (&'static str, &'static [&'static str], &'static str);
 
-const CLASS: &str = "classes of Java cannot be loaded";
-const ASSIGNORS: &str = "classes of Java cannot be loaded: there are the assignors uniform and range";
+const CLASS: &str = "Java classes cannot be loaded";
+const ASSIGNORS: &str = "Java classes cannot be loaded: the available assignors are uniform and range";
 const TIERED: &str = "there is no tiered storage yet";
 const PLAIN: &str = "there is no TLS and no SASL yet: use PLAINTEXT";
 const CONNECTIONS: &str = "connections are not limited yet";
@@ -19,13 +19,13 @@ const CONNECTIONS: &str = "connections are not limited yet";
 #[rustfmt::skip]
 const NODE: &[Missing] = &[
     ("alter.config.policy.class.name", &[], CLASS),
-    ("authorizer.class.name", &[], "there are no ACLs yet: everybody may do everything"),
+    ("authorizer.class.name", &[], "there are no ACLs yet: all operations are allowed"),
     ("client.quota.callback.class", &[], CLASS),
     ("config.providers", &[], CLASS),
-    ("cordoned.log.dirs", &[], "a broker does not tell the controller of cordoned log directories yet"),
+    ("cordoned.log.dirs", &[], "brokers do not report cordoned log directories to the controller yet"),
     ("create.topic.policy.class.name", &[], CLASS),
     ("early.start.listeners", &[], "a broker opens its listeners once it is unfenced"),
-    ("group.coordinator.append.linger.ms", &["0"], "what a group coordinator writes is written at once"),
+    ("group.coordinator.append.linger.ms", &["0"], "the group coordinator appends its records immediately"),
     ("kafka.metrics.reporters", &[], CLASS),
     ("max.connection.creation.rate", &[], CONNECTIONS),
     ("max.connections", &[], CONNECTIONS),
@@ -37,7 +37,7 @@ const NODE: &[Missing] = &[
     ("replica.selector.class", &["org.apache.kafka.common.replica.RackAwareReplicaSelector", "org.apache.kafka.common.replica.LeaderSelector"], CLASS),
     ("security.inter.broker.protocol", &[], PLAIN),
     ("security.providers", &[], CLASS),
-    ("server.max.startup.time.ms", &[], "a broker takes the time that it needs to start"),
+    ("server.max.startup.time.ms", &[], "broker startup has no timeout"),
     ("transaction.two.phase.commit.enable", &[], "there is no two-phase commit yet"),
     ("unstable.feature.versions.enable", &[], "there are no unstable features"),
 ];
@@ -48,7 +48,7 @@ const TOPIC: &[Missing] = &[
     ("remote.storage.enable", &[], TIERED),
 ];
 
-/// Why this value of a node's or a topic's setting would change nothing, though it does in Kafka.
+/// Returns the reason if this value of a node or topic setting has an effect in Kafka but none here.
 pub fn without_effect(of_topic: bool, name: &str, value: &str) -> Option<&'static str> {
     if name == "listener.security.protocol.map" {
         let protocols = protocols(Some(value)).ok().flatten()?;
@@ -65,18 +65,19 @@ pub fn without_effect(of_topic: bool, name: &str, value: &str) -> Option<&'stati
     (value != default && !fine.contains(&value.as_str())).then_some(why)
 }
 
-const CONTROLLERS: &str = "controllers keep the metadata since Kafka 4.0: they are there without a setting";
-const FEATURES: &str = "a cluster's features are levels now, which kafka-features changes";
+const CONTROLLERS: &str = "KRaft controllers store the metadata since Kafka 4.0, and need no such setting";
+const FEATURES: &str = "this is now a feature level: change it with kafka-features";
 const FORMAT: &str = "Kafka 4 writes one format and no longer converts";
-const TIMESTAMPS: &str = "use log.message.timestamp.before.max.ms and log.message.timestamp.after.max.ms (of a topic: without log.)";
+const TIMESTAMPS: &str = "use log.message.timestamp.before.max.ms and log.message.timestamp.after.max.ms (for a topic, omit the log. prefix)";
 const QUOTAS: &str = "use the quotas of kafka-configs --entity-type clients";
 
-/// Settings that Kafka 4.3 has no more, by their beginnings, with what took their place.
+/// Settings that Kafka 4.3 no longer has, each with a hint at its replacement. A name that ends in a dot is a
+/// prefix.
 #[rustfmt::skip]
 const GONE: &[(&str, &str)] = &[
     ("advertised.host.name", "use advertised.listeners"),
     ("advertised.port", "use advertised.listeners"),
-    ("broker.id.generation.enable", "each node has an id of its own, node.id"),
+    ("broker.id.generation.enable", "each node has an explicit node.id"),
     ("control.plane.listener.name", "use controller.listener.names"),
     ("delegation.token.master.key", "use delegation.token.secret.key"),
     ("eligible.leader.replicas.enable", FEATURES),
@@ -92,18 +93,18 @@ const GONE: &[(&str, &str)] = &[
     ("message.format.version", FORMAT),
     ("message.timestamp.difference.max.ms", TIMESTAMPS),
     ("metadata.log.segment.min.bytes", "use internal.metadata.log.segment.bytes"),
-    ("offsets.commit.required.acks", "offsets are always committed to all replicas in sync"),
-    ("password.encoder.", "dynamic passwords are kept as they are in the metadata log"),
+    ("offsets.commit.required.acks", "offsets are always committed to all in-sync replicas"),
+    ("password.encoder.", "dynamic passwords are stored unencrypted in the metadata log"),
     ("port", "use listeners"),
     ("quota.consumer.default", QUOTAS),
     ("quota.producer.default", QUOTAS),
     ("replica.lag.max.messages", "use replica.lag.time.max.ms"),
-    ("reserved.broker.max.id", "each node has an id of its own, node.id"),
+    ("reserved.broker.max.id", "each node has an explicit node.id"),
     ("unstable.metadata.versions.enable", "use unstable.feature.versions.enable"),
     ("zookeeper.", CONTROLLERS),
 ];
 
-/// What took the place of a setting that Kafka no longer has.
+/// Returns a hint at the replacement of a setting that Kafka has removed.
 pub fn gone(name: &str) -> Option<&'static str> {
     let is = |known: &str| if known.ends_with('.') { name.starts_with(known) } else { name == known };
     GONE.iter().find(|(known, _)| is(known)).map(|(_, instead)| *instead)

@@ -1,11 +1,12 @@
-//! Settings by name. Each log that is opened asks for dozens, and their names begin alike.
+//! Lookup of settings by name. Opening a log looks up dozens of names that share prefixes, hence a hash
+//! table.
 
 use super::ConfigKey;
 
-/// Nothing is in this place of the table.
+/// Marks an empty slot.
 const FREE: u16 = u16::MAX;
 
-/// A hash table of `N` places over a list of settings, made by the compiler.
+/// An open-addressing hash table with `N` slots over a list of settings, built at compile time.
 pub(super) struct Index<const N: usize> {
     keys: &'static [ConfigKey],
     places: [u16; N],
@@ -13,7 +14,7 @@ pub(super) struct Index<const N: usize> {
 
 impl<const N: usize> Index<N> {
     pub const fn of(keys: &'static [ConfigKey]) -> Index<N> {
-        assert!(2 * keys.len() <= N, "half of the table stays free");
+        assert!(2 * keys.len() <= N, "the table must be at most half full");
         let (mut places, mut at) = ([FREE; N], 0);
         while at < keys.len() {
             let mut place = hash(keys[at].name);
@@ -32,7 +33,7 @@ impl<const N: usize> Index<N> {
     }
 }
 
-/// Of a name's length and both of its ends.
+/// Hashes a name's length and its first and last eight bytes.
 const fn hash(name: &str) -> usize {
     let ends = match (name.as_bytes().first_chunk(), name.as_bytes().last_chunk()) {
         (Some(first), Some(last)) => u64::from_le_bytes(*first) ^ u64::from_le_bytes(*last).rotate_left(29),

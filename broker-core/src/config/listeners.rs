@@ -1,4 +1,4 @@
-//! Listeners, voters and servers: the settings that name endpoints.
+//! Parsing of the settings that contain endpoints: listeners, voters and bootstrap servers.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -12,20 +12,18 @@ use super::{ConfigError, conflict};
 /// A listener: `CONTROLLER://controller-101:9093`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListenerSpec {
-    /// Its name.
     pub name: String,
-    /// Where it listens, or what is told of it.
+    /// Bind address, or advertised address.
     pub endpoint: Endpoint,
-    /// Whether its name is one of `controller.listener.names`.
+    /// True if the name is in `controller.listener.names`.
     pub controller: bool,
 }
 
 /// An entry of `controller.quorum.voters`: `101@controller-101:9093`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Voter {
-    /// The node's id.
     pub id: i32,
-    /// Its controller listener.
+    /// Address of the voter's controller listener.
     pub endpoint: Endpoint,
 }
 
@@ -63,7 +61,7 @@ pub(super) fn parse(
     Ok(all)
 }
 
-/// `advertised.listeners` over `listeners`: a controller's listener that is not advertised is told as it is.
+/// Parses `advertised.listeners`. Controller listeners that it omits are advertised as given in `listeners`.
 pub(super) fn advertise(
     listeners: &[ListenerSpec],
     text: &str,
@@ -93,8 +91,8 @@ pub(super) fn advertise(
     }
 }
 
-/// The names and security protocols of `listener.security.protocol.map`; absent if it was not given, when each of the
-/// four protocols is a name of its own and controllers talk plain text.
+/// Parses `listener.security.protocol.map` into names and protocols. Returns `None` if it is unset: each of
+/// the four protocols is then its own listener name, and controller listeners use PLAINTEXT.
 pub(super) fn protocols(map: Option<&str>) -> Result<Option<Vec<(String, String)>>, ConfigError> {
     let Some(map) = map else { return Ok(None) };
     let about: &[&str] = &["listener.security.protocol.map"];
@@ -155,7 +153,7 @@ pub(super) fn parse_servers(entries: &[String]) -> Result<Vec<Endpoint>, ConfigE
     entries.iter().map(|entry| parse_endpoint(entry, "").ok_or_else(|| bad(entry))).collect()
 }
 
-/// `host:port`; an empty host becomes `default_host`.
+/// Parses `host:port`. An empty host becomes `default_host`.
 fn parse_endpoint(text: &str, default_host: &str) -> Option<Endpoint> {
     let (host, port) = text.trim().rsplit_once(':')?;
     let port = port.parse::<u16>().ok()?;

@@ -1,9 +1,10 @@
-//! The configuration of a node and of its topics: names, units, defaults, bounds and sentences of Apache Kafka 4.3.
+//! Node and topic configuration, with the names, units, defaults, bounds and error messages of Apache Kafka
+//! 4.3.
 //!
-//! [`NodeConfig::parse`] turns the text of `server.properties` into types that cannot be wrong; what Kafka would refuse
-//! is refused in its words, and an unknown setting, which Kafka only warns of, is refused with the nearest known one.
-//! What can change while a node runs (KIP-226: topic, broker and cluster-wide overrides) is not in [`NodeConfig`] but is
-//! resolved over it by [`Dynamic`].
+//! [`NodeConfig::parse`] turns `server.properties` into validated types and rejects what Kafka rejects, with
+//! Kafka's messages. Unlike Kafka, which only warns, it also rejects an unknown setting and suggests the
+//! nearest known one. Dynamic topic, broker and cluster-wide overrides (KIP-226) are not part of
+//! [`NodeConfig`]; [`Dynamic`] layers them on top.
 
 mod assignor;
 mod check;
@@ -39,46 +40,42 @@ use crate::io::Listener;
 use crate::mutant::Mutants;
 use quota::Samples;
 
-/// A setting of a node, by name.
+/// Looks up a node setting.
 pub fn node_key(name: &str) -> Option<&'static ConfigKey> {
     static INDEX: index::Index<1024> = index::Index::of(NODE_KEYS);
     INDEX.get(name)
 }
 
-/// What can be overridden of a broker, by name: its settings, and the quotas that are no settings.
+/// Looks up a key that a broker override may use: a node setting or a broker quota.
 pub fn broker_key(name: &str) -> Option<&'static ConfigKey> {
     node_key(name).or_else(|| BROKER_QUOTA_KEYS.iter().find(|k| k.name == name))
 }
 
-/// A setting of a topic, by name.
+/// Looks up a topic setting.
 pub fn topic_key(name: &str) -> Option<&'static ConfigKey> {
     static INDEX: index::Index<128> = index::Index::of(TOPIC_KEYS);
     INDEX.get(name)
 }
 
-/// Why a configuration is refused.
+/// Reason why a configuration is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigError {
-    /// Nobody knows the setting.
     #[error("unknown configuration {name}{}", match .nearest { Some(n) => format!(" (did you mean {n}?)"), None => String::new() })]
     Unknown {
-        /// The name given.
         name: String,
-        /// The known name nearest to it.
+        /// The most similar known name.
         nearest: Option<&'static str>,
     },
-    /// A value that its setting does not take.
     #[error(transparent)]
     Value(#[from] InvalidValue),
-    /// A setting that has no default.
+    /// A required setting is missing.
     #[error("Missing required configuration \"{0}\" which has no default value.")]
     Missing(&'static str),
-    /// Settings that do not go together, in Kafka's words.
+    /// Settings that conflict, with Kafka's message.
     #[error("{text}")]
     Conflict {
-        /// Whom it is about, beginning with the one that is most likely wrong.
+        /// The settings involved, the most likely culprit first.
         settings: &'static [&'static str],
-        /// What is wrong.
         text: String,
     },
 }
@@ -138,9 +135,9 @@ pub struct MetadataLogConfig {
     pub retention_ms: i64,
     /// `metadata.log.max.record.bytes.between.snapshots`.
     pub max_bytes_between_snapshots: i64,
-    /// `metadata.log.max.snapshot.interval.ms`; absent when 0: no snapshots by time.
+    /// `metadata.log.max.snapshot.interval.ms`; `None` if 0, which disables time-based snapshots.
     pub max_snapshot_interval: Option<Nanos>,
-    /// `metadata.max.idle.interval.ms`; absent when 0: no NoOpRecords.
+    /// `metadata.max.idle.interval.ms`; `None` if 0, which disables NoOpRecords.
     pub max_idle_interval: Option<Nanos>,
 }
 
@@ -163,7 +160,7 @@ pub struct ControllerConfig {
     pub delete_topic_enable: bool,
 }
 
-/// The settings of a broker's life in its cluster.
+/// The settings of broker registration, heartbeats, shutdown and forwarding.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LifecycleConfig {
     /// `broker.heartbeat.interval.ms`.
@@ -202,7 +199,7 @@ pub struct ReplicaConfig {
     pub fetch_wait_max_ms: i32,
     /// `replica.fetch.min.bytes`.
     pub fetch_min_bytes: i32,
-    /// `replica.fetch.max.bytes`: of one partition.
+    /// `replica.fetch.max.bytes`, per partition.
     pub fetch_max_bytes: i32,
     /// `replica.fetch.response.max.bytes`.
     pub fetch_response_max_bytes: i32,
@@ -214,13 +211,13 @@ pub struct ReplicaConfig {
     pub high_watermark_checkpoint_interval: Nanos,
     /// `num.replica.fetchers`.
     pub num_fetchers: i32,
-    /// `fetch.max.bytes`: of one response to a client.
+    /// `fetch.max.bytes`, per response to a client.
     pub client_fetch_max_bytes: i32,
     /// `max.incremental.fetch.session.cache.slots`.
     pub fetch_session_slots: i32,
     /// `replica.selector.class` names the rack-aware selector (KIP-392).
     pub rack_aware_selector: bool,
-    /// `max.request.partition.size.limit`: partitions in one DescribeTopicPartitions answer.
+    /// `max.request.partition.size.limit`: maximum partitions in one DescribeTopicPartitions response.
     pub max_request_partitions: i32,
     /// `log.flush.scheduler.interval.ms`.
     pub flush_scheduler_interval_ms: i64,
@@ -249,23 +246,18 @@ pub struct NodeConfig {
     pub rack: Option<Arc<str>>,
     /// `listeners`.
     pub listeners: Vec<ListenerSpec>,
-    /// `advertised.listeners`, or `listeners`: those of the roles that this node has.
+    /// `advertised.listeners`, defaulting to `listeners`, for this node's roles.
     pub advertised: Vec<ListenerSpec>,
     /// `log.dirs`: paths on the node's disk, without a leading slash.
     pub log_dirs: Vec<String>,
-    /// The quorum.
     pub quorum: QuorumConfig,
-    /// The metadata log.
     pub metadata: MetadataLogConfig,
-    /// The active controller.
     pub controller: ControllerConfig,
-    /// Registration, heartbeats, shutdown, forwarding.
     pub lifecycle: LifecycleConfig,
-    /// Replication and the data plane.
     pub replica: ReplicaConfig,
     /// `socket.request.max.bytes`.
     pub socket_request_max_bytes: i32,
-    /// `connections.max.idle.ms`; absent when negative: connections may idle for ever.
+    /// `connections.max.idle.ms`; `None` if negative, which disables the idle timeout.
     pub connections_max_idle: Option<Nanos>,
     /// `socket.connection.setup.timeout.ms`.
     pub connection_setup_timeout: Nanos,
@@ -273,20 +265,19 @@ pub struct NodeConfig {
     pub connection_setup_timeout_max: Nanos,
     /// `transaction.max.timeout.ms`.
     pub max_transaction_timeout_ms: i32,
-    /// The transaction coordinator.
     pub transactions: TransactionsConfig,
     /// `unstable.api.versions.enable`.
     pub unstable_api_versions: bool,
-    /// Bugs that are switched on: no setting, but set by whoever makes the node. None unless set.
+    /// Deliberate bugs to enable. Not a setting: the code that creates the node sets it. Empty by default.
     pub mutants: Mutants,
-    /// What was given, as it was given.
+    /// The explicitly configured properties, unparsed.
     pub given: SortedMap<String, String>,
-    /// What each of `listeners` is.
+    /// Kind of each entry of `listeners`.
     kinds: Vec<Listener>,
 }
 
 impl NodeConfig {
-    /// Parses and checks what `server.properties` holds.
+    /// Parses and validates the contents of `server.properties`.
     pub fn parse(given: &SortedMap<String, String>) -> Result<NodeConfig, ConfigError> {
         for (name, value) in given {
             let Some(key) = node_key(name) else {
@@ -317,7 +308,7 @@ impl NodeConfig {
                 log_dirs.push(dir);
             }
         }
-        // Each of the two names stands for the other (`KafkaConfig.populateSynonyms`).
+        // The two names are synonyms (`KafkaConfig.populateSynonyms`).
         let mut given = given.clone();
         for name in ["node.id", "broker.id"] {
             given.entry(name.into()).or_insert_with(|| node_id.to_string());
@@ -356,16 +347,16 @@ impl NodeConfig {
         Ok(config)
     }
 
-    /// The listener on which clients and other brokers come in.
+    /// Returns the inter-broker listener, which clients may also use.
     pub fn broker_listener(&self) -> Option<&ListenerSpec> {
-        // Without a name it is that of the security protocol.
+        // The name defaults to that of the inter-broker security protocol.
         let given = |name: &str| self.given.get(name).map(|value| value.trim());
         let wanted = given("inter.broker.listener.name").or_else(|| given("security.inter.broker.protocol"));
         let wanted = wanted.unwrap_or("PLAINTEXT");
         self.advertised.iter().find(|l| !l.controller && l.name.eq_ignore_ascii_case(wanted))
     }
 
-    /// What the listener at a place of `listeners` is.
+    /// Returns the kind of the listener at `index` in `listeners`.
     pub fn listener_at(&self, place: usize) -> Listener {
         self.kinds[place]
     }
@@ -378,7 +369,7 @@ impl NodeConfig {
         }
     }
 
-    /// The name of a listener. A broker tells it to other nodes, and gets it of them.
+    /// Returns a listener's name, which identifies it in the metadata exchanged with other nodes.
     pub fn listener_name(&self, listener: Listener) -> &str {
         let found = match listener {
             Listener::Broker => self.broker_listener(),
@@ -388,7 +379,7 @@ impl NodeConfig {
         found.map_or("PLAINTEXT", |l| l.name.as_str())
     }
 
-    /// The listener of the controller role.
+    /// Returns the advertised controller listener.
     pub fn controller_listener(&self) -> Option<&ListenerSpec> {
         self.advertised.iter().find(|l| l.controller)
     }
@@ -398,21 +389,21 @@ fn nearest_node_key(name: &str) -> Option<&'static str> {
     wire::nearest::nearest(name, NODE_KEYS.iter().filter(|k| !k.hidden).map(|k| k.name))
 }
 
-/// A path on a node's disk: relative to the host's root.
+/// Normalizes a path to be relative to the root of the node's disk.
 fn path(text: &str) -> String {
     text.trim().trim_matches('/').to_string()
 }
 
-/// Reads values that were checked before.
+/// Typed access to properties that have already been validated.
 struct Raw<'a> {
     given: &'a SortedMap<String, String>,
 }
 
 impl Raw<'_> {
     fn value(&self, name: &str) -> Option<Value> {
-        let key = node_key(name).unwrap_or_else(|| panic!("{name} is not in the table"));
+        let key = node_key(name).unwrap_or_else(|| panic!("{name} is not a node setting"));
         let text = self.given.get(name).map(String::as_str).or(key.default)?;
-        Some(key.parse(text).expect("given values were checked, defaults are by a test"))
+        Some(key.parse(text).expect("configured values were validated, and a test validates the defaults"))
     }
 
     fn opt_number(&self, name: &str) -> Option<i64> {
@@ -443,7 +434,7 @@ impl Raw<'_> {
         match self.value(name)? {
             Value::Text(text) => Some(text),
             Value::List(list) => Some(list.join(",")),
-            other => panic!("{name} is {other:?}, not a text"),
+            other => panic!("{name} is {other:?}, not a string"),
         }
     }
 

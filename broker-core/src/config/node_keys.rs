@@ -1,5 +1,5 @@
-//! Every setting of a broker and a controller of Kafka 4.3: name, type, default, bounds, and whether it may change while
-//! the node runs. Sorted by name, as `kafka-configs --describe --all` prints it.
+//! Every broker and controller setting of Kafka 4.3, with type, default, bounds and dynamic update mode.
+//! Sorted by name, as `kafka-configs --describe --all` prints them.
 
 use super::def::{Check, ConfigKey, Kind, Update, hidden, key};
 use super::quota::{FOLLOWER_RATE, LEADER_RATE};
@@ -370,8 +370,8 @@ pub static NODE_KEYS: &[ConfigKey] = &[
     hidden("unstable.feature.versions.enable", Kind::Bool, Some("false"), Check::Any, Update::ReadOnly),
 ];
 
-/// Quotas of a broker (`QuotaConfig.brokerQuotaConfigs`), sorted by name: they are set while it runs or not at all, and
-/// described only where they are set.
+/// Broker quotas (`QuotaConfig.brokerQuotaConfigs`), sorted by name. They can only be set dynamically, and
+/// are described only when set.
 pub static BROKER_QUOTA_KEYS: &[ConfigKey] =
     &[quota(FOLLOWER_RATE), quota(LEADER_RATE), quota("replica.alter.log.dirs.io.max.bytes.per.second")];
 

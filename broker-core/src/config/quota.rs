@@ -1,21 +1,21 @@
 //! Settings of quotas: the sampling window, and the rates and replica lists of replication throttles (KIP-73).
 
-/// The topic's setting that lists the replicas which are throttled as leaders.
+/// Topic config that lists the replicas throttled as leaders.
 pub const LEADER_REPLICAS: &str = "leader.replication.throttled.replicas";
-/// The topic's setting that lists the replicas which are throttled as followers.
+/// Topic config that lists the replicas throttled as followers.
 pub const FOLLOWER_REPLICAS: &str = "follower.replication.throttled.replicas";
-/// The broker's setting for what it gives as a leader, in bytes a second.
+/// Broker config for the rate sent as a leader, in bytes per second.
 pub const LEADER_RATE: &str = "leader.replication.throttled.rate";
-/// The broker's setting for what it takes as a follower, in bytes a second.
+/// Broker config for the rate fetched as a follower, in bytes per second.
 pub const FOLLOWER_RATE: &str = "follower.replication.throttled.rate";
 
-/// How many samples there are, and how long each lasts: `quota.window.num` and `quota.window.size.seconds`, or the same
-/// of replication and of `alter.log.dirs`.
+/// Number and length of samples: `quota.window.num` and `quota.window.size.seconds`, or their equivalents for
+/// replication and `alter.log.dirs`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Samples {
-    /// So many.
+    /// Number of samples.
     pub num: u32,
-    /// Each covers so many seconds.
+    /// Length of each sample.
     pub seconds: u32,
 }
 
@@ -24,21 +24,21 @@ impl Samples {
         u64::from(self.seconds) * 1000
     }
 
-    /// From this age on a sample does not count.
+    /// Returns the age at which a sample expires.
     pub(crate) fn expire_ms(self) -> u64 {
         u64::from(self.num) * self.length_ms()
     }
 }
 
-/// Whether a list of throttled replicas is `*`, or all its elements are a partition and a broker, or empty.
+/// Returns true if a list of throttled replicas is `*`, or if every element is `PARTITION:BROKER` or empty.
 pub fn is_valid_list<'e>(elements: impl Iterator<Item = &'e str> + Clone) -> bool {
     let number = |digits: &str| !digits.is_empty() && digits.bytes().all(|b| b.is_ascii_digit());
     let replica = |element: &str| element.split_once(':').is_some_and(|(p, b)| number(p) && number(b));
     elements.clone().all(|e| e.trim().is_empty() || replica(e.trim())) || is_every_replica(elements)
 }
 
-/// Whether a list of throttled replicas, as it is stored, names this one. What is no replica is passed over: lists were
-/// checked when they were set.
+/// Returns true if a stored list of throttled replicas includes this replica. Malformed elements are skipped,
+/// since lists are validated when they are set.
 pub fn lists(list: &str, partition: i32, broker: i32) -> bool {
     let this = |element: &str| {
         let Some((p, b)) = element.trim().split_once(':') else { return false };
@@ -57,7 +57,7 @@ mod tests {
 
     #[test]
     fn lists_are_taken_and_refused_as_kafka_does() {
-        // What Apache Kafka 4.3.1 said of each when it was set.
+        // Whether Apache Kafka 4.3.1 accepted each list.
         for (list, valid) in [
             ("*", true),
             ("0:1", true),

@@ -87,7 +87,7 @@ fn what_kafka_refuses_is_refused() {
 
 #[test]
 fn settings_that_do_not_go_together_are_refused() {
-    // Each as Apache Kafka 4.3.1 refuses it, with the setting that is told as its place.
+    // Each case has the message of Apache Kafka 4.3.1 and the setting that the error points at.
     type Given = [(&'static str, &'static str)];
     let cases: &[(&Given, &str, &str)] = &[
         (&[("broker.id", "2")], "broker.id", "You must set `node.id` to the same value as `broker.id`."),
@@ -220,7 +220,7 @@ fn a_topics_setting_comes_from_the_first_layer_that_has_it() {
     assert_eq!((log.retention_ms, log.compact, log.delete), (60_000, true, true));
 }
 
-/// The line that `kafka-configs --describe --all` prints of a setting.
+/// Formats a setting as `kafka-configs --describe --all` does.
 fn line(described: &[Described], name: &str) -> String {
     let d = described.iter().find(|d| d.name == name).unwrap();
     let source = |s: ConfigSource| match s {

@@ -1,4 +1,5 @@
-//! Every setting of a topic in Kafka 4.3, and the node's setting that gives its default (`ServerTopicConfigSynonyms`).
+//! Every topic setting of Kafka 4.3, with the node setting that provides its default
+//! (`ServerTopicConfigSynonyms`).
 
 use super::def::{Check, ConfigKey, Kind, Update};
 use super::quota::{FOLLOWER_REPLICAS, LEADER_REPLICAS};

@@ -1,4 +1,4 @@
-//! What a controller writes first when it becomes active.
+//! Records that a controller writes when it becomes active.
 
 use alloc::string::ToString;
 use alloc::vec::Vec;
@@ -7,8 +7,9 @@ use wire::records::{AbortTransactionRecord, MetadataRecord};
 use crate::metadata::MetadataImage;
 use crate::raft::format;
 
-/// The end of a transaction in which another controller died, and the bootstrap records if the log says nothing yet.
-/// `bootstrap` are those of `bootstrap.checkpoint`; a node that has none begins a cluster of this release.
+/// Returns an abort marker if a previous controller left a transaction open, and the bootstrap records if the
+/// log is still empty. `bootstrap` comes from `bootstrap.checkpoint`; without one, the cluster starts with
+/// this release's defaults.
 pub fn activation_records(
     image: &MetadataImage,
     bootstrap: &[MetadataRecord],
@@ -18,7 +19,7 @@ pub fn activation_records(
     if image.in_transaction() {
         out.push(AbortTransactionRecord { reason: Some("Controller failover".to_string()) }.into());
     }
-    // The only transaction that finds neither broker nor controller is the bootstrap itself.
+    // Only the bootstrap transaction can be open before any broker or controller has registered.
     let interrupted = image.in_transaction() && image.controllers.is_empty() && image.brokers.is_empty();
     if image.is_empty() || interrupted {
         out.extend(match bootstrap {

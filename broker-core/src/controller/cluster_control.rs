@@ -1,5 +1,5 @@
-//! Brokers and controllers: registration, heartbeats, fencing, controlled shutdown, producer ids.
-//! `ClusterControlManager`, and what of `ReplicationControlManager` happens to a broker as a whole.
+//! Broker and controller registration, heartbeats, fencing, controlled shutdown and producer ids. Follows
+//! `ClusterControlManager` and the per-broker parts of `ReplicationControlManager`.
 
 use alloc::format;
 use alloc::string::ToString;
@@ -22,7 +22,7 @@ use crate::event::{ChangeReason, FenceReason};
 use crate::metadata::{FeatureRange, directory, feature};
 use crate::mutant::Mutant;
 
-/// How many producer ids a broker gets at a time.
+/// Number of producer ids allocated to a broker at a time.
 pub const PRODUCER_ID_BLOCK_SIZE: i32 = 1000;
 
 /// A registration that was accepted.
@@ -65,8 +65,8 @@ impl State {
         let existing = self.image.broker(id);
         let amends = existing.is_some_and(|b| b.incarnation_id == request.incarnation_id);
         if let Some(existing) = existing.filter(|_| !amends) {
-            // The session of the process before lives on until it times out, also where it said goodbye or was fenced
-            // before. A broker that comes back sooner tries again until then.
+            // The previous incarnation's session stays valid until it times out, even after a clean shutdown
+            // or fencing. A broker that restarts sooner retries until then.
             if self.heartbeats.has_valid_session(id, existing.epoch, env.now.mono) {
                 let text = "Another broker is registered with that broker id. If the broker was recently restarted \
                             this should self-resolve once the heartbeat manager expires the broker's session.";
@@ -93,13 +93,13 @@ impl State {
         let existing_epoch = existing.map(|b| b.epoch);
         let mut clean_shutdown = true;
         if amends {
-            let existing = existing.expect("an amendment amends something");
+            let existing = existing.expect("only an existing registration can be amended");
             record.fenced = existing.fenced;
             record.in_controlled_shutdown = existing.in_controlled_shutdown;
             record.broker_epoch = existing.epoch;
             record.cordoned_log_dirs.clone_from(&existing.cordoned_directories);
         } else {
-            // A broker that cannot say in which epoch it stopped cleanly did not stop cleanly.
+            // A shutdown counts as clean only if the broker reports the epoch in which it happened.
             let clean = version >= 3 && existing_epoch == Some(request.previous_broker_epoch)
                 || self.mutants.has(Mutant::UncleanShutdownKeepsIsr);
             self.shut_down_records(env, id, clean, &mut records);
@@ -132,7 +132,7 @@ impl State {
         Ok(())
     }
 
-    /// The features of a broker that registers: it must support every finalized level.
+    /// Checks that a registering broker supports every finalized feature level, and returns its features.
     fn check_features(
         &self,
         request: &BrokerRegistrationRequest<'_>,
@@ -152,7 +152,7 @@ impl State {
         let mut features = Vec::new();
         for f in &request.features {
             let range = FeatureRange { min: f.min_supported_version, max: f.max_supported_version };
-            // The quorum keeps the level of kraft.version itself, and this quorum does not raise it.
+            // The Raft layer stores the level of kraft.version, and this quorum never raises it.
             let level = if f.name == feature::KRAFT_VERSION { 0 } else { finalized.level(&f.name) };
             check(&f.name, range, level)?;
             features.push(register_broker_record::BrokerFeature {
@@ -173,7 +173,7 @@ impl State {
         Ok(features)
     }
 
-    /// What becomes of the partitions of a broker whose process ended, when its successor registers.
+    /// Generates the partition changes for a broker's previous incarnation when a new one registers.
     fn shut_down_records(&self, env: &Env<'_>, broker: i32, clean: bool, records: &mut Vec<MetadataRecord>) {
         let in_isr = self.index.with_in_isr(broker);
         if self.image.features.elr_enabled() && !clean {
@@ -249,7 +249,7 @@ impl State {
         })
     }
 
-    /// Takes a broker out of every ISR, elects, then fences it.
+    /// Generates the records that remove a broker from every ISR, elect new leaders, and then fence it.
     pub(super) fn fence_records(&self, env: &Env<'_>, broker: i32, records: &mut Vec<MetadataRecord>) {
         let registration = self.image.broker(broker).expect("only registered brokers are fenced");
         let affected = Affected { removed: Some(broker), ..Affected::default() };
@@ -257,7 +257,7 @@ impl State {
         records.push(registration_change(broker, registration.epoch, |r| r.fenced = 1));
     }
 
-    /// Unfences a broker, then elects for the partitions that nobody leads.
+    /// Generates the records that unfence a broker and then elect leaders for leaderless partitions.
     fn unfence_records(&self, env: &Env<'_>, broker: i32, records: &mut Vec<MetadataRecord>) {
         let registration = self.image.broker(broker).expect("only registered brokers are unfenced");
         records.push(registration_change(broker, registration.epoch, |r| r.fenced = -1));
@@ -274,15 +274,15 @@ impl State {
         self.leader_and_isr_updates(env.config, affected, &self.index.with_in_isr(broker), records);
     }
 
-    /// What a heartbeat says of log directories: those that failed, and those that take no new replicas. Whether one
-    /// failed that was online.
+    /// Generates the records for the failed and cordoned log directories in a heartbeat. Returns true if an
+    /// online directory has failed.
     fn directory_records(
         &self,
         env: &Env<'_>,
         request: &BrokerHeartbeatRequest,
         records: &mut Vec<MetadataRecord>,
     ) -> bool {
-        let broker = self.image.broker(request.broker_id).expect("its heartbeat was accepted");
+        let broker = self.image.broker(request.broker_id).expect("a broker whose heartbeat was accepted is registered");
         let is_offline = |d: &&Uuid| request.offline_log_dirs.contains(d);
         let failed: Vec<Uuid> = broker.directories.iter().filter(is_offline).copied().collect();
         if !failed.is_empty() {
@@ -306,7 +306,8 @@ impl State {
         !failed.is_empty()
     }
 
-    /// Fences one broker whose session has expired. `None` if there is none; the broker may be fenced already, or gone.
+    /// Fences one broker whose session has expired, or returns `None` if there is no such session. The broker
+    /// may already be fenced or unregistered.
     pub fn fence_one_stale_broker(&mut self, env: &Env<'_>) -> Option<Outcome> {
         let (id, epoch) = self.heartbeats.remove_one_expired(env.now.mono)?;
         let mut records = Vec::new();

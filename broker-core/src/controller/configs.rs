@@ -1,8 +1,8 @@
-//! Dynamic configurations: IncrementalAlterConfigs and AlterConfigs. `ConfigurationControlManager`.
+//! Dynamic configuration: IncrementalAlterConfigs and AlterConfigs. Follows `ConfigurationControlManager`.
 //!
-//! With eligible leader replicas the cluster-wide `min.insync.replicas` can be changed, but not removed, and a single
-//! broker cannot have one of its own: whether a replica is eligible must not depend on whom one asks (KIP-966). For the
-//! same reason a change of it anywhere forgets the ELRs that were found under the old value.
+//! With eligible leader replicas (KIP-966), the cluster-wide `min.insync.replicas` can be changed but not
+//! removed, and cannot be overridden per broker, because eligibility must be the same on every node. For the
+//! same reason, any change of the setting clears the ELRs that were computed under the old value.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -23,20 +23,18 @@ use crate::config::{
 use crate::event::ChangeReason;
 use crate::metadata::{ConfigKey, ResourceType};
 
-/// The longest value that a record of the metadata log takes, in characters of Java.
+/// Maximum length of a value in a metadata record, in UTF-16 code units.
 const MAX_VALUE_LENGTH: usize = 32_767;
 const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 
-/// What to do with a setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConfigOp {
-    /// Set it.
     Set,
-    /// Remove it: the next layer's value holds again.
+    /// Remove the override, so that the next layer's value applies.
     Delete,
     /// Add elements to a list.
     Append,
-    /// Take elements out of a list.
+    /// Remove elements from a list.
     Subtract,
 }
 
@@ -57,7 +55,7 @@ impl ConfigOp {
     }
 }
 
-/// A setting, what to do with it, and the operand.
+/// A setting's name, the operation, and its operand.
 type Op<'a> = (&'a str, ConfigOp, Option<&'a str>);
 
 impl State {
@@ -102,7 +100,7 @@ impl State {
         Outcome { reason: ChangeReason::ConfigChange, ..Outcome::of(records, answer) }
     }
 
-    /// AlterConfigs (33): what it does not name is removed.
+    /// AlterConfigs (33). Overrides that the request does not name are removed.
     pub fn alter_configs(&mut self, env: &Env<'_>, request: &AlterConfigsRequest<'_>) -> Outcome {
         let keys: Vec<(i8, &str)> =
             request.resources.iter().map(|r| (r.resource_type, &*r.resource_name)).collect();
@@ -140,7 +138,7 @@ impl State {
         Outcome { reason: ChangeReason::ConfigChange, ..Outcome::of(records, answer) }
     }
 
-    /// The records that change one resource; one bad setting refuses all of them.
+    /// Returns the records that alter one resource. One invalid setting fails the whole resource.
     pub fn alter_resource(
         &self,
         config: &NodeConfig,
@@ -179,7 +177,8 @@ impl State {
                 Some(value) => after.insert(name, value.clone()),
                 None => after.remove(name),
             };
-            // A broker reads its settings again (a key store, say) also when the value is the same.
+            // Brokers get a record even for an unchanged value, which makes them reload it (a key store, for
+            // example).
             if new != current || key.resource_type == ResourceType::Broker {
                 let record = ConfigRecord {
                     resource_type: key.resource_type.id(),
@@ -214,7 +213,8 @@ impl State {
             let text = format!("Can't {} to key {name} because its type is not LIST.", op.name());
             return Err(ApiError::new(ErrorCode::INVALID_CONFIG, text));
         };
-        // An absent list begins as its default: the server's own setting if it was given, for a topic's.
+        // An unset list starts from its default, which for a topic is the server synonym if that is
+        // configured.
         let given = known.server_synonym.and_then(|s| config.given.get(s)).map(String::as_str);
         let start = current.or(given).or(known.default).unwrap_or("");
         let mut elements: Vec<&str> = start.split(',').filter(|e| !e.is_empty()).collect();
@@ -245,7 +245,7 @@ impl State {
         Ok(())
     }
 
-    /// Checks the name of a resource and all its settings as they would be.
+    /// Validates a resource's name and its settings after the change.
     fn validate_resource(
         &self,
         config: &NodeConfig,
@@ -258,7 +258,7 @@ impl State {
             ResourceType::Topic if key.name.is_empty() => request("Default topic resources are not allowed."),
             ResourceType::Topic => {
                 validate_topic_name(&key.name)?;
-                // What nobody knows is said first, as Kafka checks the names before the values.
+                // Report unknown settings first, because Kafka checks names before values.
                 let known_first = |&(name, _): &(&&str, _)| topic_key(name).is_some();
                 let mut all: Vec<_> = after.iter().collect();
                 all.sort_by_key(known_first);
@@ -299,7 +299,7 @@ impl State {
     fn check_resource_exists(&self, key: &ConfigKey) -> Result<(), ApiError> {
         match key.resource_type {
             ResourceType::Broker if !key.name.is_empty() => {
-                let id: i32 = key.name.parse().expect("the name was checked");
+                let id: i32 = key.name.parse().expect("the broker resource name was validated as a number");
                 if self.image.broker(id).is_some() || self.image.controllers.contains_key(&id) {
                     return Ok(());
                 }
@@ -331,8 +331,8 @@ impl State {
         records.extend(more);
     }
 
-    /// What must be written before eligible leader replicas are switched on: a cluster-wide `min.insync.replicas`,
-    /// and none of single brokers.
+    /// Returns the records that must precede enabling eligible leader replicas: they set a cluster-wide
+    /// `min.insync.replicas` and remove per-broker values.
     pub fn elr_safety_records(&self, config: &NodeConfig) -> Vec<MetadataRecord> {
         let configs = &self.image.configs;
         let record = |resource: &str, value: Option<String>| {

@@ -1,4 +1,4 @@
-//! UpdateFeatures (57). `FeatureControlManager`.
+//! UpdateFeatures (57). Follows `FeatureControlManager`.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -12,7 +12,7 @@ use super::state::{Env, State};
 use crate::api::error::{ApiError, owned};
 use crate::metadata::{FeatureRange, feature};
 
-/// Which way a feature may go (`FeatureUpdate.UpgradeType`).
+/// Direction in which a feature level may change (`FeatureUpdate.UpgradeType`).
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum UpgradeType {
     Upgrade,
@@ -21,7 +21,7 @@ enum UpgradeType {
 }
 
 impl State {
-    /// UpdateFeatures (57): all of the updates are made, or none.
+    /// UpdateFeatures (57). The updates are applied atomically.
     pub fn update_features(
         &mut self,
         env: &Env<'_>,
@@ -106,7 +106,7 @@ impl State {
         Ok(())
     }
 
-    /// Why a level cannot be finalized: some node does not support it.
+    /// Returns a message naming a node that does not support this level, if there is one.
     fn reason_not_supported(&self, name: &str, level: i16) -> Option<String> {
         let disabled = FeatureRange { min: 0, max: 0 };
         let reason = |what: String, range: FeatureRange| match range.contains(level) {

@@ -1,34 +1,30 @@
-//! The sessions of brokers, as the active controller keeps them: who was heard when, how far each has read the
-//! metadata log, and what a heartbeat asks for and gets.
+//! Broker sessions on the active controller: last contact, position in the metadata log, and the state
+//! transitions that heartbeats cause.
 //!
-//! Nothing of this is in the metadata log. A new active controller starts every unfenced broker's session anew, so
-//! that nobody is fenced for the time in which there was no controller. Follows `BrokerHeartbeatManager` and
-//! `BrokerHeartbeatTracker`.
+//! None of this is stored in the metadata log. A new active controller restarts the session of every unfenced
+//! broker, so that time without a controller does not get brokers fenced. Follows `BrokerHeartbeatManager`
+//! and `BrokerHeartbeatTracker`.
 
 use wire::drive::{Instant, Nanos};
 use wire::sorted::{SortedMap, SortedSet};
 
-/// What a broker is in the eyes of the active controller.
+/// State of a broker as tracked by the active controller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BrokerControlState {
-    /// Leads nothing, is in no ISR.
+    /// Leads no partition and is in no ISR.
     Fenced,
-    /// Serves.
     Unfenced,
-    /// Hands over what it leads, then it may go.
+    /// Handing over its leaderships before shutting down.
     ControlledShutdown,
-    /// May go now.
+    /// Allowed to shut down.
     ShutdownNow,
 }
 
-/// What a heartbeat says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Heartbeat {
     /// The last offset of the metadata log that the broker has replayed.
     pub metadata_offset: i64,
-    /// Whether it wants to be (or stay) fenced.
     pub want_fence: bool,
-    /// Whether it wants to shut down.
     pub want_shut_down: bool,
 }
 
@@ -36,8 +32,8 @@ pub struct Heartbeat {
 struct BrokerState {
     fenced: bool,
     metadata_offset: i64,
-    /// The metadata offset that all active brokers must reach before this one may go, once it is in controlled
-    /// shutdown.
+    /// In controlled shutdown, the metadata offset that all active brokers must reach before this one may
+    /// stop.
     controlled_shutdown_offset: Option<i64>,
 }
 
@@ -60,14 +56,13 @@ impl BrokerState {
 pub struct HeartbeatManager {
     session_timeout: Nanos,
     brokers: SortedMap<i32, BrokerState>,
-    /// When each broker, in which epoch, was heard last.
+    /// Time of the last contact, by broker id and epoch.
     contacts: SortedMap<(i32, i64), Instant>,
     /// The metadata offsets of active brokers, lowest first.
     active: SortedSet<(i64, i32)>,
 }
 
 impl HeartbeatManager {
-    /// No broker yet.
     pub fn new(session_timeout: Nanos) -> HeartbeatManager {
         HeartbeatManager {
             session_timeout,
@@ -77,7 +72,7 @@ impl HeartbeatManager {
         }
     }
 
-    /// Notes that a broker was heard.
+    /// Records contact with a broker.
     pub fn touch_session(&mut self, broker: i32, epoch: i64, now: Instant) {
         self.contacts.insert((broker, epoch), now);
     }
@@ -87,13 +82,13 @@ impl HeartbeatManager {
         self.contacts.remove(&(broker, epoch));
     }
 
-    /// Whether this incarnation was heard within the session timeout.
+    /// Returns true if this incarnation made contact within the session timeout.
     pub fn has_valid_session(&self, broker: i32, epoch: i64, now: Instant) -> bool {
         self.contacts.get(&(broker, epoch)).is_some_and(|&at| !self.is_expired(at, now))
     }
 
-    /// Ends one session that has expired, if there is one, and says whose it was. One at a time, so that the effect of
-    /// each fencing is in place before the next.
+    /// Removes one expired session and returns its broker id and epoch. Sessions expire one at a time, so
+    /// that each fencing is applied before the next.
     pub fn remove_one_expired(&mut self, now: Instant) -> Option<(i32, i64)> {
         let expired = self.contacts.iter().find(|(_, at)| self.is_expired(**at, now));
         let whose = *expired?.0;
@@ -105,13 +100,13 @@ impl HeartbeatManager {
         heard + self.session_timeout < now
     }
 
-    /// A registration, or a change of one, was applied.
+    /// Records that a registration or a registration change was applied.
     pub fn register(&mut self, broker: i32, fenced: bool) {
         let metadata_offset = self.brokers.get(&broker).map_or(-1, |b| b.metadata_offset);
         self.touch(broker, fenced, metadata_offset);
     }
 
-    /// A heartbeat was answered.
+    /// Records the result of a heartbeat.
     pub fn touch(&mut self, broker: i32, fenced: bool, metadata_offset: i64) {
         self.deactivate(broker);
         let state = self.brokers.entry(broker).or_insert(BrokerState {
@@ -129,7 +124,7 @@ impl HeartbeatManager {
         }
     }
 
-    /// A broker was fenced.
+    /// Marks a broker as fenced.
     pub fn fence(&mut self, broker: i32) {
         self.deactivate(broker);
         if let Some(state) = self.brokers.get_mut(&broker) {
@@ -138,7 +133,7 @@ impl HeartbeatManager {
         }
     }
 
-    /// A broker is no longer registered, or registers anew.
+    /// Forgets a broker that has unregistered or is registering again.
     pub fn remove(&mut self, broker: i32) {
         self.deactivate(broker);
         self.brokers.remove(&broker);
@@ -150,8 +145,8 @@ impl HeartbeatManager {
         }
     }
 
-    /// Notes up to where the others must read before a broker in controlled shutdown may go: past the records that
-    /// moved its leaderships away. Set once.
+    /// Sets the offset that the other brokers must reach before this one may shut down: past the records that
+    /// moved its leaderships. Later calls keep the first offset.
     pub fn enter_controlled_shutdown(&mut self, broker: i32, offset: i64) {
         self.deactivate(broker);
         let state = self.brokers.get_mut(&broker).expect("a broker that sent a heartbeat is registered");
@@ -163,8 +158,8 @@ impl HeartbeatManager {
         self.active.first().map_or(i64::MAX, |&(offset, _)| offset)
     }
 
-    /// What a broker is and what its heartbeat makes it. `registration_offset` is where its registration stands in the
-    /// metadata log: it has to have replayed that before it is unfenced.
+    /// Returns a broker's current state and its state after this heartbeat. A broker is unfenced only once it
+    /// has replayed its own registration at `registration_offset`.
     pub fn next_state(
         &self,
         broker: i32,
@@ -231,7 +226,7 @@ mod tests {
     #[test]
     fn what_a_heartbeat_makes_of_a_broker() {
         let cases = [
-            // (fenced, heartbeat, leads something) -> next
+            // (fenced, heartbeat, has leaderships) -> next state
             (true, beat(4, false, false), false, Fenced),
             (true, beat(5, false, false), false, Unfenced),
             (true, beat(5, true, false), false, Fenced),
@@ -269,7 +264,7 @@ mod tests {
         m.touch(3, false, 60);
         assert_eq!(m.next_state(1, ask, 5, false).1, ShutdownNow, "the offset is set once");
 
-        // A broker that is fenced does not hold it up.
+        // A fenced broker does not delay the shutdown.
         m.touch(3, false, 10);
         assert_eq!(m.next_state(1, ask, 5, false).1, ControlledShutdown);
         m.fence(3);

@@ -1,4 +1,4 @@
-//! Which partitions a broker is concerned with, so that fencing one looks at its partitions and at no others.
+//! Index from brokers to their partitions, so that fencing a broker visits only its own partitions.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -8,7 +8,7 @@ use crate::metadata::{MetadataImage, NO_LEADER, PartitionRegistration, TopicIdPa
 
 type Set = BTreeSet<TopicIdPartition>;
 
-/// Partitions by what brokers are to them. Kept in step with an image, change by change.
+/// Partitions by leader, ISR member, ELR member and directory. Updated incrementally along with an image.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct PartitionIndex {
     in_isr: BTreeMap<i32, Set>,
@@ -20,7 +20,7 @@ pub struct PartitionIndex {
 }
 
 impl PartitionIndex {
-    /// The index of a whole image.
+    /// Builds the index of an image.
     pub fn of(image: &MetadataImage) -> PartitionIndex {
         let mut index = PartitionIndex::default();
         for topic in image.topics.iter() {
@@ -31,7 +31,7 @@ impl PartitionIndex {
         index
     }
 
-    /// A partition was made (`before` is absent), changed, or deleted (`after` is absent).
+    /// Records that a partition was created (`before` is `None`), changed, or deleted (`after` is `None`).
     pub fn update(
         &mut self,
         id: TopicIdPartition,
@@ -61,12 +61,12 @@ impl PartitionIndex {
         set(&mut self.reassigning, id, after.is_some_and(PartitionRegistration::is_reassigning));
     }
 
-    /// Partitions in whose ISR a broker is.
+    /// Returns the partitions whose ISR contains `broker`.
     pub fn with_in_isr(&self, broker: i32) -> Vec<TopicIdPartition> {
         listed(self.in_isr.get(&broker))
     }
 
-    /// Partitions in whose ELR a broker is.
+    /// Returns the partitions whose ELR contains `broker`.
     pub fn with_in_elr(&self, broker: i32) -> Vec<TopicIdPartition> {
         listed(self.in_elr.get(&broker))
     }
@@ -76,7 +76,7 @@ impl PartitionIndex {
         listed(self.led_by.get(&NO_LEADER))
     }
 
-    /// Whether a broker leads anything.
+    /// Returns true if `broker` leads any partition.
     pub fn has_leaderships(&self, broker: i32) -> bool {
         self.led_by.contains_key(&broker)
     }

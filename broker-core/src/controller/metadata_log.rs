@@ -1,4 +1,4 @@
-//! What the controller needs of the quorum: to append to the metadata log.
+//! The controller's interface to the quorum: appending to the metadata log.
 
 use wire::records::MetadataRecord;
 
@@ -7,10 +7,10 @@ use crate::raft::{AppendError, AppendedAt, Raft};
 
 /// The metadata log of the quorum's leader.
 pub trait MetadataLog {
-    /// The offset that the next appended record will have: it is the epoch of a broker that registers.
+    /// Returns the offset of the next appended record. A registering broker gets it as its epoch.
     fn next_offset(&self) -> i64;
 
-    /// Appends records, which stay together: either all of them become part of the log, or none.
+    /// Appends records atomically.
     fn append(&mut self, ctx: &mut Ctx<'_>, records: &[MetadataRecord]) -> Result<AppendedAt, AppendError>;
 }
 

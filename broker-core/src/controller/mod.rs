@@ -1,22 +1,22 @@
-//! The controller (KIP-500): decides about brokers, topics, leaders and configurations, and writes its decisions to the
-//! metadata log.
+//! The controller (KIP-500): manages brokers, topics, leaders and configurations, and writes its decisions to
+//! the metadata log.
 //!
-//! Every controller of a quorum has one of these; that of the quorum's leader is active. The active one works on a state
-//! of its own, to which it applies its records as it appends them, so that each decision rests on all decisions before
-//! it. Nobody else sees a record before it is committed: answers wait for that, and so do the events that tell of it.
-//! A controller that loses the quorum's leadership forgets its state; who waits is told NOT_CONTROLLER, and cannot know
-//! whether the records live on.
+//! Every controller node has a `Controller`; the one on the quorum leader is active. It applies records to a
+//! private state as it appends them, so that each decision sees all earlier ones. Uncommitted records are
+//! never visible outside: responses and events are held back until the commit. A controller that loses quorum
+//! leadership discards its state and fails pending requests with NOT_CONTROLLER; their records may or may not
+//! survive.
 //!
-//! How the node drives it:
+//! The node drives it as follows:
 //!
 //! 1. [`Controller::activate`] when this node has won an election and has applied everything up to its epoch's start;
-//! 2. [`Controller::handle_request`] for each request of the APIs in [`Controller::serves`];
-//! 3. [`Controller::committed`] when the high watermark has moved, [`Controller::on_timer`] when
+//! 2. [`Controller::handle_request`] for each request of the APIs in [`Controller::handles`];
+//! 3. [`Controller::on_commit`] when the high watermark has moved, [`Controller::on_timer`] when
 //!    [`Controller::deadline`] is due;
-//! 4. [`Controller::resign`] when another leads, or nobody.
+//! 4. [`Controller::resign`] when this node is no longer the leader.
 //!
-//! Inside, a module for each of Kafka's managers; all are methods on `State` that look at the state and
-//! return records with an answer. [`partition_change`] and [`placement`] are pure functions.
+//! There is one module for each of Kafka's managers. Each adds methods to `State` that read the state and
+//! return records and a response. [`partition_change`] and [`placement`] are pure functions.
 
 pub mod bootstrap;
 mod cluster_control;
@@ -59,25 +59,25 @@ use crate::net::{Peer, RequestToken};
 use crate::quota::clients::MutationQuota;
 use crate::raft::{AppendError, AppendedAt};
 
-/// How many records go into one batch of the metadata log.
+/// Maximum number of records in one batch of the metadata log.
 const MAX_RECORDS_PER_BATCH: usize = 10_000;
-/// How soon a periodic task goes on when it has more to do.
+/// Delay before a periodic task runs again when it has work left.
 const IMMEDIATELY: Nanos = Nanos::from_millis(10);
 
-/// What an operation comes to.
+/// Result of a controller operation (Kafka's `ControllerResult`).
 struct Outcome {
     records: Vec<MetadataRecord>,
-    /// Absent if a timer did it, and nobody asked.
+    /// `None` for operations that no request triggered.
     answer: Option<AnyResponse<'static>>,
-    /// What events give as the reason of partitions' changes.
+    /// Reason reported in partition change events.
     reason: ChangeReason,
-    /// What events give as the reason if a broker is fenced.
+    /// Reason reported in the event if a broker is fenced.
     fence: FenceReason,
-    /// Whether the process of a broker that registers anew had stopped cleanly.
+    /// True if the previous incarnation of a re-registering broker shut down cleanly.
     clean_shutdown: bool,
     /// A broker that is in controlled shutdown as of the last of these records.
     controlled_shutdown: Option<i32>,
-    /// Its client went over a quota, and has to wait until then.
+    /// End of the throttle, if the client exceeded its quota.
     throttled_until: Option<Instant>,
 }
 
@@ -86,7 +86,7 @@ impl Outcome {
         Outcome { answer: Some(answer), ..Outcome::unasked(records) }
     }
 
-    /// That of a timer.
+    /// Creates the result of an operation that has no response, such as a periodic task.
     fn unasked(records: Vec<MetadataRecord>) -> Outcome {
         Outcome {
             records,
@@ -104,7 +104,7 @@ impl Outcome {
 #[derive(Clone)]
 struct Asked {
     token: RequestToken,
-    /// Its body: what is told if it fails as a whole depends on what it asked for.
+    /// Kept because the error response depends on the items in the request.
     body: Rope,
 }
 
@@ -117,7 +117,7 @@ struct Waiting {
     throttled_until: Option<Instant>,
 }
 
-/// When periodic tasks are due. `None`: never.
+/// Deadlines of the periodic tasks. `None` means that the task is disabled.
 #[derive(Clone, Copy)]
 struct Tasks {
     fence_stale_broker: Instant,
@@ -143,7 +143,7 @@ impl Tasks {
     }
 }
 
-/// Sessions are looked at eight times in a session's length, so a dead broker is fenced at most an eighth late.
+/// Sessions are checked eight times per session timeout, so a dead broker is fenced at most an eighth late.
 fn fence_period(config: &NodeConfig) -> Nanos {
     Nanos(config.controller.session_timeout.0 / 8).max(Nanos::from_millis(1))
 }
@@ -169,27 +169,26 @@ pub struct Controller {
 }
 
 impl Controller {
-    /// An inactive controller. `bootstrap` are the records of the node's `bootstrap.checkpoint`.
+    /// Creates an inactive controller. `bootstrap` holds the records of the node's `bootstrap.checkpoint`.
     pub fn new(config: &NodeConfig, cluster_id: Arc<str>, bootstrap: Vec<MetadataRecord>) -> Controller {
         Controller { node_id: config.node_id, cluster_id, bootstrap: bootstrap.into(), active: None }
     }
 
-    /// Whether this is the active controller.
     pub fn is_active(&self) -> bool {
         self.active.is_some()
     }
 
-    /// The epoch in which this is the active controller.
+    /// Returns the epoch in which this controller is active, if it is.
     pub fn epoch(&self) -> Option<i32> {
         self.active.as_ref().map(|a| a.epoch)
     }
 
-    /// The state that the active controller works on: ahead of the committed one. For inspection.
+    /// Returns the active controller's image, including uncommitted records. For inspection only.
     pub fn image(&self) -> Option<&MetadataImage> {
         self.active.as_ref().map(|a| &a.state.image)
     }
 
-    /// Whether requests of this API come here.
+    /// Returns true if the controller handles this API.
     pub fn serves(key: ApiKey) -> bool {
         matches!(
             key,
@@ -213,8 +212,9 @@ impl Controller {
         )
     }
 
-    /// This node leads the quorum in `epoch`. `image` holds everything below the epoch's start, all of it committed.
-    /// Every broker's session begins anew; an empty log gets its bootstrap records.
+    /// Activates the controller when this node leads the quorum in `epoch`. `image` holds everything before
+    /// the epoch's start, all of it committed. Restarts every broker's session, and writes the bootstrap
+    /// records if the log is empty.
     pub fn activate(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -241,7 +241,7 @@ impl Controller {
         self.perform(ctx, log, None, Outcome::unasked(records));
     }
 
-    /// This node does not lead the quorum any more.
+    /// Deactivates the controller after this node has lost quorum leadership.
     pub fn resign(&mut self, ctx: &mut Ctx<'_>) {
         let Some(active) = self.active.take() else { return };
         let error = not_controller(None);
@@ -251,8 +251,8 @@ impl Controller {
         ctx.event(|| Event::ControllerResigned { epoch: active.epoch });
     }
 
-    /// Decodes a request and does what it asks. The answer leaves when it is committed. An error means that the request
-    /// cannot be read: the connection is to be closed.
+    /// Decodes and executes a request. The response is sent once its records are committed. On a decode
+    /// error, the caller must close the connection.
     pub fn handle_request(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -279,7 +279,7 @@ impl Controller {
         let outcome = process(&mut active.state, &mut env, token.version, &request);
         let mut outcome = outcome.unwrap_or_else(|error| {
             let answer = error_response(&request, token.version, &error);
-            Outcome::of(Vec::new(), answer.expect("each of the controller's APIs can say that it failed"))
+            Outcome::of(Vec::new(), answer.expect("every controller API has an error response"))
         });
         if let Some(violation) = env.mutations.violation() {
             ctx.net.tell_violation(ctx.out, token, &violation);
@@ -289,34 +289,35 @@ impl Controller {
         Ok(())
     }
 
-    /// The quorum has a batch of its own in the log up to here: its voters changed.
+    /// Records that the Raft layer appended a batch of its own, for a voter change, ending at `up_to`.
     pub fn quorum_appended(&mut self, up_to: i64) {
         if let Some(active) = &mut self.active {
             active.last_appended = active.last_appended.max(up_to);
         }
     }
 
-    /// Everything up to this offset, it included, is committed: what waited for it leaves.
+    /// Releases the responses and events that were waiting for offsets up to and including `up_to` to be
+    /// committed.
     pub fn committed(&mut self, ctx: &mut Ctx<'_>, up_to: i64) {
         let Some(active) = &mut self.active else { return };
         active.last_committed = active.last_committed.max(up_to);
         while active.events.front().is_some_and(|(offset, _)| *offset <= up_to) {
-            let (_, event) = active.events.pop_front().expect("it was just there");
+            let (_, event) = active.events.pop_front().expect("the loop condition checked the front event");
             ctx.event(|| event);
         }
         while active.waiting.front().is_some_and(|w| w.offset <= up_to) {
-            let waiting = active.waiting.pop_front().expect("it was just there");
+            let waiting = active.waiting.pop_front().expect("the loop condition checked the front response");
             send(ctx, waiting.asked.token, waiting.answer, waiting.throttled_until);
         }
     }
 
-    /// When [`Controller::on_timer`] has something to do.
+    /// Returns the next time to call [`Controller::on_timer`].
     pub fn deadline(&self) -> Option<Instant> {
         self.active.as_ref().map(|a| a.tasks.next())
     }
 
-    /// Does what is due: fences a broker whose session expired, balances leaders, elects uncleanly where that is
-    /// allowed, writes the record that keeps brokers' offsets moving.
+    /// Runs the periodic tasks that are due: fencing a broker with an expired session, leader balancing,
+    /// unclean elections where enabled, and the NoOpRecord that keeps brokers' offsets advancing.
     pub fn on_timer(&mut self, ctx: &mut Ctx<'_>, log: &mut impl MetadataLog) {
         let (now, config) = (ctx.now.mono, ctx.config);
         self.run_task(ctx, log, |active, env| {
@@ -324,7 +325,7 @@ impl Controller {
                 return None;
             }
             let fenced = active.state.fence_one_stale_broker(env);
-            // One at a time, but the next one soon.
+            // Fence one broker at a time, but check for the next one soon.
             let pause = if fenced.is_some() { IMMEDIATELY } else { fence_period(config) };
             active.tasks.fence_stale_broker = now + pause;
             fenced
@@ -371,8 +372,8 @@ impl Controller {
         }
     }
 
-    /// Appends an operation's records and lets its answer wait for them. An operation without records has read what
-    /// others wrote before it, so its answer waits for that.
+    /// Appends an operation's records and defers its response until they are committed. An operation without
+    /// records may have read uncommitted state, so its response waits for the earlier records.
     fn perform(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -407,7 +408,7 @@ impl Controller {
 
     fn append_failed(&mut self, ctx: &mut Ctx<'_>, asked: Option<Asked>, error: AppendError) {
         match (error, asked) {
-            // One user asked for more than a batch can hold: nothing of it was written.
+            // The request's records exceed the batch size limit. Nothing was written.
             (AppendError::TooLarge { .. }, Some(asked)) => {
                 fail(ctx, asked.token, &asked.body, &ApiError::bare(ErrorCode::UNKNOWN_SERVER_ERROR));
             }
@@ -423,17 +424,17 @@ impl Controller {
         }
     }
 
-    /// Checks what must hold. Looks at everything: for restarts, now and then, and the end.
+    /// Checks all invariants by a full scan. Meant for restarts, occasional checks and the end of a run.
     pub fn check_invariants(&self) {
         let Some(active) = &self.active else { return };
         active.state.check_invariants();
-        assert!(active.last_committed <= active.last_appended, "nothing is committed that was not appended");
+        assert!(active.last_committed <= active.last_appended, "the committed offset must not exceed the appended offset");
         let offsets = active.waiting.iter().map(|w| w.offset);
-        assert!(offsets.is_sorted(), "answers wait in the order of their offsets");
+        assert!(offsets.is_sorted(), "deferred responses must be ordered by offset");
     }
 }
 
-/// Works out what a request comes to. An error is that of the whole request.
+/// Computes the records and the response for a request. An error applies to the whole request.
 fn process(
     state: &mut State,
     env: &mut Env<'_>,
@@ -462,8 +463,8 @@ fn process(
     }
 }
 
-/// Sends an answer. A client that has to wait hears for how long from now on; one whose broker passed the request on is
-/// made to wait by its broker.
+/// Sends a response, with the remaining throttle time if there is one. For a forwarded request, the
+/// forwarding broker enforces the throttle.
 fn send(
     ctx: &mut Ctx<'_>,
     token: RequestToken,
@@ -479,18 +480,18 @@ fn send(
     ctx.net.respond_any(ctx.out, token, &answer);
 }
 
-/// How long its client has to wait, in milliseconds, where a quota of the controller may want that.
+/// Sets the throttle time of a response to an API that is subject to the controller mutation quota.
 fn set_throttle_time(answer: &mut AnyResponse<'_>, ms: i32) {
     match answer {
         AnyResponse::CreateTopics(r) => r.throttle_time_ms = ms,
         AnyResponse::DeleteTopics(r) => r.throttle_time_ms = ms,
         AnyResponse::CreatePartitions(r) => r.throttle_time_ms = ms,
-        _ => unreachable!("only changes of partitions have a quota"),
+        _ => unreachable!("only APIs that create or delete partitions have a mutation quota"),
     }
 }
 
-/// Tells who asked that it failed. A broker that passed the request on in an Envelope is told so itself: it looks for
-/// the active controller and tries again.
+/// Fails a request. If it was forwarded, the error goes in the Envelope response, so that the broker looks
+/// for the active controller and retries.
 fn refuse(ctx: &mut Ctx<'_>, asked: &Asked, error: &ApiError) {
     if !ctx.net.refuse_envelope(ctx.out, asked.token, error.code.0) {
         fail(ctx, asked.token, &asked.body, error);

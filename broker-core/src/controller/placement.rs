@@ -1,9 +1,9 @@
-//! Where the replicas of new partitions go: Kafka's `StripedReplicaPlacer`.
+//! Replica placement for new partitions: Kafka's `StripedReplicaPlacer`.
 //!
-//! Racks are taken in turn, brokers within a rack in turn, both from a random start; each further partition begins one
-//! rack further on, and one broker further on within each rack. A fenced broker of a rack is taken only when the rack
-//! has no unfenced one left, and never as a partition's first replica, since this one shall lead. After as many
-//! partitions as there are unfenced brokers everything is shuffled, so that the same stripes do not come again.
+//! Racks, and brokers within a rack, are used round-robin from a random start. Each further partition starts
+//! one rack later, and one broker later within each rack. A fenced broker is used only when its rack has no
+//! unfenced one left, and never as the first replica, which becomes the leader. After as many partitions as
+//! there are unfenced brokers, everything is shuffled so that the stripes do not repeat.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -15,32 +15,26 @@ use crate::metadata::Replicas;
 /// A broker on which replicas can be placed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UsableBroker {
-    /// Its id.
     pub id: i32,
-    /// Its rack.
     pub rack: Option<Arc<str>>,
-    /// Whether it is fenced: it can hold replicas, but not lead.
+    /// A fenced broker can hold replicas, but cannot lead.
     pub fenced: bool,
 }
 
-/// Why replicas cannot be placed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PlacementError {
-    /// Nothing to place.
     #[error("Invalid replication factor {0}: the replication factor must be positive.")]
     NotPositive(i32),
-    /// More replicas than brokers: register more of them, or ask for fewer replicas.
+    /// The replication factor exceeds the number of usable brokers.
     #[error(
         "The target replication factor of {replication_factor} cannot be reached because only {registered} broker(s) \
          are registered or some brokers have all their log directories cordoned."
     )]
     TooFewBrokers {
-        /// What was asked for.
         replication_factor: i32,
-        /// How many brokers there are, fenced ones included.
+        /// Number of usable brokers, including fenced ones.
         registered: usize,
     },
-    /// Nobody could lead.
     #[error("All brokers are currently fenced.")]
     AllFenced,
     /// Every replica that was placed is fenced or shutting down. The controller finds this after [`place`].
@@ -48,10 +42,10 @@ pub enum PlacementError {
     NoActiveReplica,
 }
 
-/// Draws a number below `bound`.
+/// Returns a random number below its argument.
 pub type Draw<'a> = &'a mut dyn FnMut(usize) -> usize;
 
-/// The replicas of `partitions` new partitions.
+/// Returns the replica lists of `partitions` new partitions.
 pub fn place(
     partitions: usize,
     replication_factor: i32,
@@ -72,7 +66,7 @@ pub fn place(
     Ok((0..partitions).map(|_| racks.next_partition(replication_factor as usize, draw)).collect())
 }
 
-/// Brokers that are taken in turn. A new round begins one further on.
+/// A round-robin list of brokers. Each round starts one broker later.
 #[derive(Default)]
 struct BrokerList {
     brokers: Vec<i32>,
@@ -143,7 +137,7 @@ impl RackList {
         RackList { racks, unfenced, round: 0, start }
     }
 
-    /// The caller has made sure that there are enough brokers, one of them unfenced.
+    /// Requires at least `replication_factor` brokers, one of them unfenced.
     fn next_partition(&mut self, replication_factor: usize, draw: Draw<'_>) -> Replicas {
         // With a single unfenced broker there is nothing to shuffle.
         if self.round == self.unfenced && self.unfenced > 1 {
@@ -156,14 +150,14 @@ impl RackList {
         let (first_rack, leader) = (0..racks)
             .map(|i| (self.start + i) % racks)
             .find_map(|i| leader_of(&mut self.racks[i]).map(|leader| (i, leader)))
-            .expect("some broker is unfenced");
+            .expect("the caller checked that a broker is unfenced");
         let mut replicas = Replicas::new();
         replicas.push(leader);
 
         let (mut rack, mut leaders_rack) = (self.start, Some(first_rack));
         while replicas.len() < replication_factor {
             let replica = if leaders_rack == Some(rack) {
-                // It has given the leader: pass it by, once.
+                // This rack supplied the leader, so skip it once.
                 leaders_rack = None;
                 None
             } else {
@@ -202,7 +196,7 @@ mod tests {
         UsableBroker { id, rack: rack.map(Arc::from), fenced }
     }
 
-    /// Always the lowest: no random start, and a shuffle that moves the first to the end.
+    /// Always returns 0: no random start, and a shuffle that moves the first item to the end.
     fn zero(_: usize) -> usize {
         0
     }
@@ -225,7 +219,7 @@ mod tests {
             .iter()
             .flat_map(|&(rack, base)| (0..3).map(move |i| broker(base + i, Some(rack), false)))
             .collect();
-        // A0 B0 C0, then one rack and one broker further on.
+        // A0 B0 C0, then shifted by one rack and one broker.
         assert_eq!(placed(3, 3, &brokers), [[0, 10, 20], [11, 21, 1], [22, 2, 12]]);
     }
 

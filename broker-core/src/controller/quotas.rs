@@ -1,6 +1,6 @@
-//! AlterClientQuotas (49, KIP-546). `ClientQuotaControlManager`.
+//! AlterClientQuotas (49, KIP-546). Follows `ClientQuotaControlManager`.
 //!
-//! Quotas are kept and told; what holds clients to them is in [`crate::quota`].
+//! This module only stores quotas; [`crate::quota`] enforces them.
 
 use alloc::format;
 use alloc::string::ToString;
@@ -19,7 +19,7 @@ use crate::api::error::{ApiError, code_and_text};
 use crate::api::error_response::entry_of;
 use crate::metadata::QuotaEntity;
 
-/// The values that a quota takes.
+/// Numeric type of a quota's value.
 #[derive(Clone, Copy)]
 enum Takes {
     Double,
@@ -32,7 +32,7 @@ fn invalid(text: impl Into<alloc::string::String>) -> ApiError {
 }
 
 impl State {
-    /// AlterClientQuotas (49): each entity by itself.
+    /// AlterClientQuotas (49). Each entity succeeds or fails independently.
     pub fn alter_client_quotas(&mut self, request: &AlterClientQuotasRequest<'_>) -> Outcome {
         let mut records: Vec<MetadataRecord> = Vec::new();
         let mut response = AlterClientQuotasResponse::default();
@@ -81,10 +81,10 @@ impl State {
     }
 }
 
-/// Quotas and what they take.
+/// Quota names with their value types.
 type Keys = &'static [(&'static str, Takes)];
 
-/// The entity, and the quotas that it may have.
+/// Validates an entity and returns it with the quotas that it may have.
 fn entity_of(parts: &[EntityData<'_>]) -> Result<(QuotaEntity, Keys), ApiError> {
     const CLIENT: Keys = &[
         ("producer_byte_rate", Takes::Long),

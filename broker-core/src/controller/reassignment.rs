@@ -2,10 +2,10 @@
 //!
 //! A reassignment goes through these stages:
 //!
-//! 1. a record adds the new replicas after the target's order and names what is added and what will go;
-//! 2. the new replicas catch up and the leader takes them into the ISR;
-//! 3. the AlterPartition that makes the ISR complete also takes the old replicas away (see
-//!    [`PartitionChange`](super::partition_change::PartitionChange)).
+//! 1. a record sets the replicas to the target followed by the outgoing ones, and lists the adding and
+//!    removing replicas;
+//! 2. the new replicas catch up and the leader adds them to the ISR;
+//! 3. the AlterPartition that completes the ISR also removes the old replicas (see `PartitionChangeBuilder`).
 
 use alloc::format;
 use alloc::vec::Vec;
@@ -136,7 +136,7 @@ impl State {
         Ok(record)
     }
 
-    /// Goes back to the replicas of before. If only replicas that would be given up are in sync, that loses records.
+    /// Reverts to the original replicas. This loses records if only the replicas being added are in sync.
     fn cancel_reassignment(
         &self,
         config: &NodeConfig,

@@ -1,5 +1,5 @@
-//! Leaders and ISRs: what follows when brokers come and go, AlterPartition, elections by request and by timer, log
-//! directories. `ReplicationControlManager`.
+//! Leader and ISR management: broker state changes, AlterPartition, requested and periodic elections, and log
+//! directory assignment. Follows `ReplicationControlManager`.
 
 use alloc::format;
 use alloc::vec::Vec;
@@ -20,22 +20,22 @@ use crate::metadata::{
 };
 use crate::mutant::Mutant;
 
-/// The most elections that a timer makes in one go.
+/// Maximum number of elections in one run of a periodic task.
 const MAX_ELECTIONS_PER_IMBALANCE: usize = 1_000;
 
-/// The broker to which something happened. While records for it are made, the image still shows it as it was.
+/// The broker whose state is changing. While its records are generated, the image still shows the old state.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Affected {
-    /// It leaves the ISR and may not lead, though it is unfenced yet.
+    /// Leaves the ISR and may not lead, although the image still shows it unfenced.
     pub removed: Option<i32>,
-    /// It may lead, though it is fenced yet.
+    /// May lead, although the image still shows it fenced.
     pub added: Option<i32>,
-    /// It leaves the ISR and the ELR and may not lead: it may have lost what it had.
+    /// Leaves the ISR and the ELR and may not lead, because it may have lost data.
     pub unclean_shutdown: Option<i32>,
 }
 
 impl State {
-    /// The records that follow for some partitions from what happened to a broker.
+    /// Generates the leader and ISR changes of `partitions` that follow from a broker's state change.
     pub fn leader_and_isr_updates(
         &self,
         config: &NodeConfig,
@@ -46,8 +46,8 @@ impl State {
         let gone = |r: i32| affected.removed == Some(r) || affected.unclean_shutdown == Some(r);
         let is_active = |r: i32| !gone(r) && (affected.added == Some(r) || self.image.is_active(r));
         for &id in partitions {
-            let topic = self.image.topics.topic(id.topic_id).expect("the index knows only topics that exist");
-            let partition = self.image.partition(id).expect("the index knows only partitions that exist");
+            let topic = self.image.topics.topic(id.topic_id).expect("every indexed topic is in the image");
+            let partition = self.image.partition(id).expect("every indexed partition is in the image");
             let may_lead = |r: i32| is_active(r) && self.has_online_replica(partition, r);
             let default_directory = |r: i32| self.default_directory(r);
             let mut change =
@@ -62,7 +62,7 @@ impl State {
         }
     }
 
-    /// AlterPartition (56): a leader asks for another ISR.
+    /// AlterPartition (56): a leader requests an ISR change.
     pub fn alter_partition(
         &mut self,
         env: &Env<'_>,
@@ -101,7 +101,7 @@ impl State {
         records: &mut Vec<MetadataRecord>,
     ) -> alter_partition_response::PartitionData {
         let number = asked.partition_index;
-        // Version 2 names the members alone; an epoch of -1 says that it is not known.
+        // Version 2 has no broker epochs; -1 means unknown.
         let new_isr: Vec<(i32, i64)> = if version < 3 {
             asked.new_isr.iter().map(|&id| (id, -1)).collect()
         } else {
@@ -124,18 +124,18 @@ impl State {
         change.isr = new_isr.iter().map(|&(id, _)| id).collect();
         change.leader_recovery_state = recovery_state;
         let Some(record) = change.build() else { return altered(number, partition) };
-        let after = partition.merge(&record).expect("a record made for the partition fits it");
+        let after = partition.merge(&record).expect("a change record merges into the partition it was built for");
         let leader = record.leader;
         records.push(record.into());
-        // A leader cannot depose itself, except when its request ends a reassignment that takes it away. Then it is
-        // told so, and the change stands all the same.
+        // A leader's request removes its own leadership only if it completes a reassignment that removes the
+        // leader. The change is applied, and the response is NEW_LEADER_ELECTED.
         if leader != NO_LEADER_CHANGE && leader != sender {
             return refused(number, ErrorCode::NEW_LEADER_ELECTED);
         }
         altered(number, &after)
     }
 
-    /// Checks what a leader asks for, in Kafka's order: the first objection is the answer.
+    /// Validates an AlterPartition entry. The checks are in Kafka's order, which decides the error code.
     fn validate_alter_partition(
         &self,
         partition: &PartitionRegistration,
@@ -143,7 +143,7 @@ impl State {
         asked: &alter_partition_request::PartitionData,
         new_isr: &[(i32, i64)],
     ) -> Result<LeaderRecoveryState, ErrorCode> {
-        // A leader that knows more than this controller shows that there is a newer controller.
+        // An epoch ahead of this controller's means that a newer controller exists.
         if asked.leader_epoch > partition.leader_epoch || asked.partition_epoch > partition.partition_epoch {
             return Err(ErrorCode::NOT_CONTROLLER);
         }
@@ -179,10 +179,11 @@ impl State {
         Ok(state)
     }
 
-    /// Whether a broker may join an ISR (KIP-841), in this epoch of it (KIP-903).
+    /// Returns true if a broker may join an ISR (KIP-841) in the given broker epoch (KIP-903).
     ///
-    /// Why the epoch: broker 2 fetches, catches up, is killed, loses its disk and registers anew; only now the leader's
-    /// request arrives that takes the old 2 into the ISR. Without the epoch, the empty 2 would be in it.
+    /// The epoch guards against this race: broker 2 catches up, is killed, loses its disk and registers
+    /// again, and only then does the leader's request to add it arrive. Without the epoch, the empty replica
+    /// would join the ISR.
     fn is_eligible_for_isr(&self, broker: i32, epoch: i64) -> bool {
         let eligible =
             |b: &crate::metadata::BrokerRegistration| b.is_active() && (epoch == -1 || epoch == b.epoch);
@@ -210,7 +211,7 @@ impl State {
             elect_leaders_response::PartitionResult { partition_id, error_code, error_message }
         };
         match &request.topic_partitions {
-            // Of all partitions, those that need no election are not even mentioned.
+            // When electing for all partitions, those that need no election are omitted from the response.
             None => {
                 for topic in self.image.topics.iter_by_name() {
                     let elect = |&number| {
@@ -281,16 +282,16 @@ impl State {
         }
     }
 
-    /// Gives leadership back to preferred replicas: every `leader.imbalance.check.interval.seconds`. Whether there may
-    /// be more to do at once.
+    /// Moves leadership back to preferred replicas; runs every `leader.imbalance.check.interval.seconds`. The
+    /// flag is true if more work may remain.
     pub fn balance_leaders(&self, env: &Env<'_>) -> (Outcome, bool) {
         let mut records = Vec::new();
         for id in self.index.imbalanced() {
             if records.len() >= MAX_ELECTIONS_PER_IMBALANCE {
                 break;
             }
-            let topic = self.image.topics.topic(id.topic_id).expect("the index knows only topics that exist");
-            let partition = self.image.partition(id).expect("the index knows only partitions that exist");
+            let topic = self.image.topics.topic(id.topic_id).expect("every indexed topic is in the image");
+            let partition = self.image.partition(id).expect("every indexed partition is in the image");
             let may_lead = |r: i32| self.may_lead(partition, r);
             let default_directory = |r: i32| self.default_directory(r);
             let mut change =
@@ -303,17 +304,17 @@ impl State {
         (Outcome { reason, ..Outcome::unasked(records) }, more)
     }
 
-    /// Elects for partitions without a leader whose topics prefer an unclean leader to none: every
-    /// `unclean.leader.election.interval.ms`. Whether there may be more to do at once.
+    /// Elects leaders for leaderless partitions of topics that allow unclean elections; runs every
+    /// `unclean.leader.election.interval.ms`. The flag is true if more work may remain.
     pub fn elect_unclean_leaders(&self, env: &Env<'_>) -> (Outcome, bool) {
         let mut records = Vec::new();
         for id in self.index.leaderless() {
             if records.len() >= MAX_ELECTIONS_PER_IMBALANCE {
                 break;
             }
-            let topic = self.image.topics.topic(id.topic_id).expect("the index knows only topics that exist");
+            let topic = self.image.topics.topic(id.topic_id).expect("every indexed topic is in the image");
             if self.unclean_election_enabled(env.config, &topic.name) {
-                // Nobody asked, so nobody is told that nobody could be elected.
+                // There is no request to report a failed election to.
                 let elected =
                     self.elect_leader(env.config, &topic.name, id.partition, Election::Unclean, &mut records);
                 drop(elected);
@@ -324,7 +325,7 @@ impl State {
         (Outcome { reason, ..Outcome::unasked(records) }, more)
     }
 
-    /// AssignReplicasToDirs (73): a broker says in which log directories its replicas are (KIP-858).
+    /// AssignReplicasToDirs (73): a broker reports the log directories of its replicas (KIP-858).
     pub fn assign_replicas_to_dirs(
         &mut self,
         env: &Env<'_>,
@@ -395,7 +396,7 @@ impl State {
     }
 }
 
-/// What events give as the reason of a change that an election made.
+/// Returns the reason that events report for a change made by this kind of election.
 fn reason_of(election: Election) -> ChangeReason {
     match election {
         Election::Preferred => ChangeReason::PreferredElection,
@@ -422,7 +423,7 @@ fn altered(
     }
 }
 
-/// The active ones among replicas, in their order: the ISR of a new partition.
+/// Returns the active replicas, in order: the ISR of a new partition.
 pub(super) fn active_of(state: &State, replicas: &[i32]) -> Replicas {
     replicas.iter().copied().filter(|&r| state.image.is_active(r)).collect()
 }

@@ -1,4 +1,5 @@
-//! The state of an active controller: the image ahead of the commits, what is indexed of it, and the sessions.
+//! State of the active controller: the image including uncommitted records, its indexes, and the broker
+//! sessions.
 
 use alloc::string::String;
 use alloc::sync::Arc;
@@ -24,31 +25,31 @@ use crate::metadata::{
 use crate::mutant::Mutants;
 use crate::quota::clients::MutationQuota;
 
-/// What an operation may use besides the state.
+/// Context of an operation, other than the controller's state.
 pub(super) struct Env<'a> {
     pub now: Now,
     pub config: &'a NodeConfig,
     pub rng: &'a mut Rng,
     /// The offset that the next appended record will have.
     pub next_offset: i64,
-    /// What the client's quota says to partitions that are made or deleted.
+    /// The client's quota for creating and deleting partitions.
     pub mutations: MutationQuota<'a>,
 }
 
 impl Env<'_> {
-    /// Partitions are to be made or deleted: the client's quota for that.
+    /// Charges `count` created or deleted partitions to the client's mutation quota.
     pub fn change_partitions(&mut self, count: usize) -> Result<(), ApiError> {
-        // The clients show the code's own text.
+        // Clients show the code's default message.
         self.mutations.record(count).map_err(|_| ApiError::bare(ErrorCode::THROTTLING_QUOTA_EXCEEDED))
     }
 
-    /// A number below `bound`, evenly.
+    /// Returns a uniformly random number below `bound`.
     pub fn draw(&mut self, bound: usize) -> usize {
-        assert!(bound > 0, "nothing to draw from");
+        assert!(bound > 0, "the bound of a random number must be positive");
         ((u128::from(self.rng.next_u64()) * bound as u128) >> 64) as usize
     }
 
-    /// A random UUID that is not reserved and whose text does not begin with a dash.
+    /// Returns a random UUID that is not reserved and whose string form does not start with a dash.
     pub fn uuid(&mut self) -> Uuid {
         loop {
             let mut bytes = [0; 16];
@@ -70,8 +71,8 @@ pub(super) struct PartitionTransition {
     pub after: PartitionRegistration,
 }
 
-/// The state of an active controller. Records are applied to it as they are appended, so that every decision sees all
-/// decisions before it; nobody else sees it before it is committed.
+/// State of the active controller. Records are applied as they are appended, so that every decision sees all
+/// earlier ones. It is not visible outside until committed.
 #[derive(Clone)]
 pub(super) struct State {
     pub node_id: i32,
@@ -82,12 +83,11 @@ pub(super) struct State {
     /// Topic names that differ only in `.` and `_`, by the name with `_` alone: they would collide in metrics.
     pub collisions: SortedMap<String, SortedSet<Arc<str>>>,
     scratch: ImageDelta,
-    /// Bugs that are switched on.
     pub mutants: Mutants,
 }
 
 impl State {
-    /// The state of a controller that becomes active with this image. All sessions begin now.
+    /// Creates the state of a controller that becomes active with `image`. All sessions start now.
     pub fn new(
         node_id: i32,
         cluster_id: Arc<str>,
@@ -119,9 +119,9 @@ impl State {
         }
     }
 
-    /// Applies an appended record, and hands each partition that it makes or changes to `changed`.
+    /// Applies an appended record, and calls `changed` for each partition that it creates or changes.
     ///
-    /// The records are this controller's own: one that cannot be applied is a bug.
+    /// Panics if the record cannot be applied: the controller generated it, so that is a bug.
     pub fn apply(
         &mut self,
         record: &MetadataRecord,
@@ -154,7 +154,7 @@ impl State {
             let after = self.image.partition(id);
             self.index.update(id, before.as_ref(), after);
             if let Some(after) = after.cloned() {
-                let topic = self.image.topics.topic(id.topic_id).expect("it has the partition").name.clone();
+                let topic = self.image.topics.topic(id.topic_id).expect("the topic of an existing partition is in the image").name.clone();
                 changed(PartitionTransition { id, topic, before, after });
             }
         }
@@ -163,7 +163,7 @@ impl State {
                 let names = self.collisions.entry(unify_collision_chars(&topic.name)).or_default();
                 names.insert(Arc::from(&*topic.name));
             }
-            R::RemoveTopic(_) => self.forget_collision(&removed.expect("it was applied")),
+            R::RemoveTopic(_) => self.forget_collision(&removed.expect("the topic existed, since its removal was applied")),
             R::RegisterBroker(broker) => {
                 self.heartbeats.remove(broker.broker_id);
                 self.heartbeats.register(broker.broker_id, broker.fenced);
@@ -205,9 +205,9 @@ impl State {
         with_elr.map(|(topic_id, partition, _)| TopicIdPartition { topic_id, partition }).collect()
     }
 
-    // --- what decisions rest on
+    // --- queries
 
-    /// A broker's registration, if the epoch is its present one.
+    /// Returns a broker's registration if `epoch` is its current epoch.
     pub fn check_broker_epoch(&self, broker: i32, epoch: i64) -> Result<&BrokerRegistration, ApiError> {
         let Some(registration) = self.image.broker(broker) else {
             let text = alloc::format!("No broker registration found for broker id {broker}");
@@ -221,19 +221,19 @@ impl State {
         Ok(registration)
     }
 
-    /// Whether a replica may lead: its broker is active and its log directory is online.
+    /// Returns true if the replica's broker is active and its log directory is online.
     pub fn may_lead(&self, partition: &PartitionRegistration, replica: i32) -> bool {
         self.image.is_active(replica) && self.has_online_replica(partition, replica)
     }
 
-    /// Whether the directory of a replica is online on its broker.
+    /// Returns true if the replica's log directory is online.
     pub fn has_online_replica(&self, partition: &PartitionRegistration, replica: i32) -> bool {
         let directory = partition.directory_of(replica);
         let online = |d| self.image.broker(replica).is_some_and(|b| b.has_online_directory(d));
         directory.is_some_and(online)
     }
 
-    /// The effective `min.insync.replicas` of a topic: never above its replication factor.
+    /// Returns the effective `min.insync.replicas` of a topic, capped at its replication factor.
     pub fn min_isr(&self, config: &NodeConfig, topic: &str) -> usize {
         let dynamic = Dynamic::of_topic(&self.image.configs, self.node_id, topic);
         let min_isr = config.topic_number(dynamic, "min.insync.replicas").max(1) as usize;
@@ -243,13 +243,14 @@ impl State {
         min_isr.min(replication_factor.unwrap_or(min_isr))
     }
 
-    /// Whether a topic prefers an unclean leader to none.
+    /// Returns a topic's `unclean.leader.election.enable`.
     pub fn unclean_election_enabled(&self, config: &NodeConfig, topic: &str) -> bool {
         let dynamic = Dynamic::of_topic(&self.image.configs, self.node_id, topic);
         config.topic_flag(dynamic, "unclean.leader.election.enable")
     }
 
-    /// Where a new replica on a broker goes: into its only directory that takes new ones, else the broker chooses.
+    /// Returns the directory for a new replica on a broker: its only uncordoned directory, or `UNASSIGNED` to
+    /// let the broker choose.
     pub fn default_directory(&self, broker: i32) -> Uuid {
         let Some(registration) = self.image.broker(broker) else { return directory::UNASSIGNED };
         if registration.directories.is_empty() {
@@ -273,7 +274,7 @@ impl State {
         usable.map(|b| UsableBroker { id: b.id, rack: b.rack.clone(), fenced: b.fenced }).collect()
     }
 
-    /// A change of a partition, with what its topic's configuration says of it.
+    /// Creates a change builder for a partition, configured from its topic's settings.
     pub fn change_of<'a>(
         &self,
         config: &NodeConfig,
@@ -290,21 +291,21 @@ impl State {
         change
     }
 
-    /// Checks what must hold between image, index and sessions. Looks at everything.
+    /// Checks by a full scan that the image, the index and the sessions are consistent.
     pub fn check_invariants(&self) {
-        assert_eq!(self.index, PartitionIndex::of(&self.image), "the index is in step with the image");
+        assert_eq!(self.index, PartitionIndex::of(&self.image), "the partition index must match the image");
         for topic in self.image.topics.iter() {
             for (number, p) in &topic.partitions {
                 let name = (&topic.name, number);
-                assert_eq!(p.replicas.len(), p.directories.len(), "{name:?}: one directory for each replica");
+                assert_eq!(p.replicas.len(), p.directories.len(), "{name:?}: each replica must have one directory");
                 assert!(!p.isr.iter().any(|r| p.elr.contains(r)), "{name:?}: ISR and ELR overlap");
                 assert!(
                     p.leader == NO_LEADER || p.isr.contains(&p.leader),
-                    "{name:?}: the leader is in the ISR"
+                    "{name:?}: the leader must be in the ISR"
                 );
-                assert!(p.partition_epoch >= p.leader_epoch, "{name:?}: the leader epoch ran ahead");
+                assert!(p.partition_epoch >= p.leader_epoch, "{name:?}: the leader epoch exceeds the partition epoch");
                 let fenced = |r: &i32| self.image.broker(*r).is_none_or(|b| b.fenced);
-                assert!(p.leader == NO_LEADER || !fenced(&p.leader), "{name:?}: a fenced broker leads");
+                assert!(p.leader == NO_LEADER || !fenced(&p.leader), "{name:?}: the leader is fenced");
                 let unfenced_isr = !self.image.features.elr_enabled() || !p.isr.iter().any(fenced);
                 assert!(unfenced_isr, "{name:?}: a fenced broker is in the ISR");
             }
@@ -312,12 +313,12 @@ impl State {
     }
 }
 
-/// Whether a topic's name has a character that another one stands for in metrics.
+/// Returns true if a topic name contains `.` or `_`, which collide in metric names.
 pub(super) fn has_collision_chars(name: &str) -> bool {
     name.contains(['.', '_'])
 }
 
-/// A topic's name as it is in metrics.
+/// Returns a topic's name as it appears in metrics.
 pub(super) fn unify_collision_chars(name: &str) -> String {
     name.replace('.', "_")
 }

@@ -1,4 +1,4 @@
-//! Topics and partitions: made, deleted, added to.
+//! CreateTopics, DeleteTopics and CreatePartitions.
 
 use alloc::borrow::Cow;
 use alloc::format;
@@ -27,7 +27,7 @@ use crate::metadata::{ConfigKey, PartitionRegistration, Replicas, TopicIdPartiti
 const CLUSTER_METADATA_TOPIC: &str = "__cluster_metadata";
 const MAX_NAME_LENGTH: usize = 249;
 
-/// More records than this are not written for one request, nor partitions made.
+/// Maximum number of records, and of new partitions, for one request.
 const MAX_RECORDS_PER_USER_OP: usize = 10_000;
 
 type Created = (CreatableTopicResult<'static>, Vec<MetadataRecord>);
@@ -120,7 +120,7 @@ impl State {
         Ok((result, records))
     }
 
-    /// The partitions of a new topic: as the request assigns them, or as they are placed.
+    /// Returns a new topic's partitions, from the request's manual assignment or from the placer.
     fn new_partitions(
         &self,
         env: &mut Env<'_>,
@@ -157,7 +157,7 @@ impl State {
         partitions: i32,
         replication_factor: i16,
     ) -> Result<Vec<PartitionRegistration>, PlacementError> {
-        // One request must not fill the memory. One more than can be written is enough for the whole to be refused.
+        // Bound the memory that one request can use. One partition over the limit is enough to reject it.
         let partitions = (partitions as usize).min(MAX_RECORDS_PER_USER_OP + 1);
         let brokers = self.usable_brokers();
         let mut draw = |bound| env.draw(bound);
@@ -167,7 +167,7 @@ impl State {
         placed.into_iter().map(register).collect()
     }
 
-    /// A new partition with these replicas, if one of them can lead it.
+    /// Returns a new partition with these replicas, or `None` if none of them can lead.
     fn registration(&self, replicas: Replicas) -> Option<PartitionRegistration> {
         let isr = active_of(self, &replicas);
         let directories = replicas.iter().map(|&r| self.default_directory(r)).collect();
@@ -220,7 +220,7 @@ impl State {
         })
     }
 
-    /// Checks an assignment that a user made: registered brokers, each once, as many as the other partitions have.
+    /// Validates a manual assignment: registered, distinct brokers, as many as the other partitions have.
     pub(super) fn validate_assignment(
         &self,
         brokers: &[i32],
@@ -256,7 +256,7 @@ impl State {
         }
     }
 
-    /// The settings of a new topic as they will be in force, for the answer.
+    /// Returns the effective settings of a new topic, for the response.
     fn effective_configs(
         &self,
         config: &NodeConfig,
@@ -373,7 +373,7 @@ impl State {
             answer(name, &Err(ApiError::new(ErrorCode::INVALID_REQUEST, "Duplicate topic name.")));
         }
         for topic in request.topics.iter().filter(|t| !duplicates.contains(&*t.name)) {
-            // What goes on behind too many is refused with them.
+            // Past the record limit the whole request fails, so skip the remaining topics.
             let outcome = match records.len() > MAX_RECORDS_PER_USER_OP {
                 true => Ok(()),
                 false => self.added_partitions(env, topic).map(|more| records.extend(more)),
@@ -445,7 +445,7 @@ impl State {
     }
 }
 
-/// What a request writes; if that is too much, the whole request fails.
+/// Fails the whole request if it generated too many records.
 fn bounded(records: Vec<MetadataRecord>) -> Result<Vec<MetadataRecord>, ApiError> {
     if records.len() <= MAX_RECORDS_PER_USER_OP {
         return Ok(records);
@@ -468,7 +468,7 @@ fn failed(name: &str, error: &ApiError) -> CreatableTopicResult<'static> {
     }
 }
 
-/// Names that come more than once.
+/// Returns the names that occur more than once.
 fn duplicates<'a>(names: &[&'a str]) -> SortedSet<&'a str> {
     let mut seen = SortedSet::new();
     names.iter().copied().filter(|name| !seen.insert(*name)).collect()
@@ -483,7 +483,7 @@ fn creation_configs<'a>(topic: &'a CreatableTopic<'_>) -> Result<SortedMap<&'a s
     Ok(topic.configs.iter().filter_map(|c| Some((&*c.name, c.value.as_deref()?))).collect())
 }
 
-/// Checks a topic's name, in Kafka's words (`Topic.validate`).
+/// Validates a topic name, with Kafka's messages (`Topic.validate`).
 pub fn validate_topic_name(name: &str) -> Result<(), ApiError> {
     let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
     let why = if name.is_empty() {

@@ -1,4 +1,4 @@
-//! Applying appended records to the controller's own state, and what events tell of them.
+//! Applies appended records to the active controller's state and derives events from them.
 
 use alloc::boxed::Box;
 use alloc::format;
@@ -12,7 +12,7 @@ use crate::event::{ChangeReason, Event, FenceReason, TopicPartition};
 use crate::metadata::{LeaderRecoveryState, NO_LEADER, ResourceType};
 
 impl Active {
-    /// Applies a batch that stands at `base_offset`. The events leave when it is committed.
+    /// Applies the batch at `base_offset`. Its events are emitted once it is committed.
     pub(super) fn apply(
         &mut self,
         batch: &[MetadataRecord],
@@ -37,7 +37,7 @@ impl Active {
     }
 }
 
-/// What a record says besides the partitions that it changes. The state is that before it.
+/// Returns the event for a record, other than partition changes. `state` is the state before the record.
 fn tell(
     state: &State,
     record: &MetadataRecord,
@@ -77,8 +77,8 @@ fn tell(
     }
 }
 
-/// What a change of a broker's registration says. A broker can be fenced twice, when its session expires after it has
-/// said goodbye; that is told once.
+/// Returns the event for a registration change. A broker is fenced a second time when its session expires
+/// after a clean shutdown; that yields no second event.
 fn tell_change(state: &State, change: &BrokerRegistrationChangeRecord, reason: FenceReason) -> Option<Event> {
     let broker = change.broker_id;
     let before = state.image.broker(broker)?;
@@ -94,7 +94,8 @@ fn tell_change(state: &State, change: &BrokerRegistrationChangeRecord, reason: F
 
 fn partition_changed(transition: PartitionTransition, reason: ChangeReason) -> Event {
     let PartitionTransition { id, topic, before, after } = transition;
-    // A leader that is still recovering may leave or follow in order: only who was not eligible is elected uncleanly.
+    // A leader can also change cleanly while the partition is recovering. The election is unclean only if the
+    // new leader was in neither the ISR nor the ELR.
     let became_unclean = after.leader_recovery_state == LeaderRecoveryState::Recovering
         && after.leader != NO_LEADER
         && before.as_ref().is_some_and(|b| {
@@ -108,7 +109,7 @@ fn partition_changed(transition: PartitionTransition, reason: ChangeReason) -> E
     }
 }
 
-/// `topic purchases`, `broker 1`, `broker default`.
+/// Formats a resource as `topic purchases`, `broker 1` or `broker default`.
 fn resource(config: &ConfigRecord) -> String {
     let name = &config.resource_name;
     match ResourceType::from_id(config.resource_type) {

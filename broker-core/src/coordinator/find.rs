@@ -1,5 +1,5 @@
-//! FindCoordinator (10): which broker coordinates a group or a transactional id; and the topics of the coordinators,
-//! which the first who asks has made.
+//! FindCoordinator (10): locates the coordinator of a group or transactional id. The first request triggers
+//! creation of the coordinator's topic.
 //!
 //! Follows Kafka's `KafkaApis.handleFindCoordinatorRequest` and `AutoTopicCreationManager`.
 
@@ -18,7 +18,7 @@ use crate::net::RequestToken;
 const GROUP: i8 = 0;
 const TRANSACTION: i8 = 1;
 
-/// Answers where coordinators are.
+/// Handles a FindCoordinator request.
 pub fn handle(
     ctx: &mut Ctx<'_>,
     image: &MetadataImage,
@@ -52,7 +52,7 @@ pub fn handle(
         })
         .collect();
     let response = if token.version < 4 {
-        let one = coordinators.into_iter().next().expect("one key was asked for");
+        let one = coordinators.into_iter().next().expect("a request before version 4 has exactly one key");
         FindCoordinatorResponse {
             error_code: one.error_code,
             error_message: one.error_message,
@@ -81,7 +81,7 @@ fn find<'i>(
     let (topic, partition) = match key_type {
         GROUP => (GROUP_TOPIC, ctx.coordinators.of_group(key)),
         TRANSACTION => (TRANSACTION_TOPIC, ctx.coordinators.of_transaction(key)),
-        // Share groups are not run (2), and nothing else has a coordinator.
+        // Share groups (key type 2) are not implemented, and there are no other key types.
         _ => return Err(ErrorCode::INVALID_REQUEST),
     };
     let unavailable = || ErrorCode::COORDINATOR_NOT_AVAILABLE;

@@ -1,8 +1,8 @@
-//! The coordinators of a broker: of consumer groups, and of transactions.
+//! A broker's group coordinator and transaction coordinator.
 //!
-//! Each keeps its state in a topic of the cluster, `__consumer_offsets` and `__transaction_state`, and answers for the
-//! groups or transactional ids whose partition this broker leads. What they have in common is in [`runtime`];
-//! [`find`] tells clients where their coordinator is, and has the topics made.
+//! The coordinators store their state in `__consumer_offsets` and `__transaction_state`, and serve the groups
+//! and transactional ids whose partition this broker leads. [`runtime`] holds the shared machinery; [`find`]
+//! locates coordinators for clients and triggers creation of the topics.
 
 pub mod find;
 pub mod group;
@@ -20,11 +20,12 @@ pub const GROUP_TOPIC: &str = "__consumer_offsets";
 /// The topic of the transaction coordinator.
 pub const TRANSACTION_TOPIC: &str = "__transaction_state";
 
-/// How many partitions a broker takes the coordinators' topics to have.
+/// The partition counts that this broker assumes for the coordinators' topics.
 ///
-/// As in Kafka it counts them once, when it starts: if a topic grows, groups and transactional ids stay where they are
-/// until the broker is started again. A topic that was not there then is counted when it is made. (Kafka relies on the
-/// settings for its number, so that groups have no coordinator if somebody else made the topic with another one.)
+/// As in Kafka, they are read once at startup: if a topic grows, groups and transactional ids keep their
+/// partitions until the broker restarts. A topic that did not exist then is counted when it is created.
+/// (Kafka uses the configured count instead, so groups have no coordinator if the topic was created manually
+/// with a different one.)
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CoordinatorTopics {
     groups: Option<i32>,
@@ -32,29 +33,30 @@ pub struct CoordinatorTopics {
 }
 
 impl CoordinatorTopics {
-    /// Counts what was not counted yet.
+    /// Reads the counts that are not known yet from `image`.
     pub fn count(&mut self, image: &MetadataImage) {
         let partitions = |topic: &str| {
-            let count = image.topics.topic_named(topic)?.partitions.len() as i32;
-            (count > 0).then_some(count)
+            let len = image.topics.topic_named(topic)?.partitions.len() as i32;
+            (len > 0).then_some(len)
         };
         self.groups = self.groups.or_else(|| partitions(GROUP_TOPIC));
         self.transactions = self.transactions.or_else(|| partitions(TRANSACTION_TOPIC));
     }
 
-    /// The partition of `__consumer_offsets` whose leader coordinates a group, if there is such a topic.
+    /// Returns the `__consumer_offsets` partition of a group, or `None` if the topic does not exist.
     pub fn of_group(&self, group: &str) -> Option<i32> {
         self.groups.map(|count| partition_for(group, count))
     }
 
-    /// The partition of `__transaction_state` whose leader coordinates a transactional id, if there is such a topic.
+    /// Returns the `__transaction_state` partition of a transactional id, or `None` if the topic does not
+    /// exist.
     pub fn of_transaction(&self, id: &str) -> Option<i32> {
         self.transactions.map(|count| partition_for(id, count))
     }
 }
 
-/// The partition, of so many, that an id belongs to: the absolute value of Java's hash of the id, modulo their number
-/// (`Utils.abs`, where the absolute value of the smallest integer is 0).
+/// Returns the partition of an id: the absolute value of its Java hash, modulo `partitions`. As in
+/// `Utils.abs`, the absolute value of `i32::MIN` is 0.
 pub fn partition_for(id: &str, partitions: i32) -> i32 {
     let hash = id.encode_utf16().fold(0i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)));
     hash.checked_abs().unwrap_or(0) % partitions

@@ -1,13 +1,13 @@
-//! What the group and the transaction coordinator have in common: state that lies in the partitions of a topic.
+//! Shared machinery of the coordinators: state machines replicated through the partitions of a topic.
 //!
-//! Follows Kafka's `CoordinatorRuntime`. While this broker leads a partition of the coordinator's topic it has a
-//! [`Shard`] of it: read from the log when leadership begins, dropped when it ends. A request computes records from the
-//! shard's state without changing it; the records are appended as one batch, replayed at once if the append succeeds,
-//! and answered when the high watermark has passed them. So a refused append leaves no trace, and what a client was
-//! told survives a failover.
+//! Follows Kafka's `CoordinatorRuntime`. The broker has a [`Shard`] for each partition of the coordinator's
+//! topic that it leads, loaded from the log when leadership starts and dropped when it ends. A request
+//! computes records from the shard's state without changing it. The records are appended as one batch and
+//! replayed immediately if the append succeeds; the response waits until the high watermark has passed them.
+//! A failed append therefore leaves no trace, and every acknowledged change survives a failover.
 //!
-//! Writes of a shard are carried out in the order in which they were made, right behind the call that made them:
-//! `group.coordinator.append.linger.ms` gathers nothing here, since time costs nothing.
+//! A shard's writes are executed in order, right after the call that made them.
+//! `group.coordinator.append.linger.ms` has no effect, because processing takes no simulated time.
 
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;
@@ -26,52 +26,50 @@ use crate::mutant::Mutant;
 use crate::net::RequestToken;
 use crate::replica::{ReplicaManager, StateChange, StatePartition, StateSignal};
 
-/// No record of a coordinator is decompressed to more.
+/// Maximum decompressed size of a coordinator's batch, in bytes.
 const DECOMPRESSED_LIMIT: usize = 100 << 20;
 
-/// Where a record comes from.
+/// Batch-level context of a replayed record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BatchInfo {
-    /// The producer id of a transactional batch; else -1.
+    /// Producer id of a transactional batch, otherwise -1.
     pub producer_id: i64,
-    /// The producer epoch; else -1.
+    /// Producer epoch of a transactional batch, otherwise -1.
     pub producer_epoch: i16,
-    /// Whether it belongs to a transaction, whose end comes as [`Shard::end_transaction`].
+    /// True if the record is in a transaction, whose outcome arrives through [`Shard::end_transaction`].
     pub transactional: bool,
-    /// The offset of the record.
     pub offset: i64,
-    /// The timestamp of the record, in milliseconds of wall clock.
+    /// Wall-clock timestamp of the record, in milliseconds.
     pub timestamp: i64,
 }
 
-/// What lies in one partition of a coordinator's topic, as state.
+/// The state machine of one partition of a coordinator's topic.
 ///
-/// State that lies in the log changes in [`Shard::replay`] and [`Shard::end_transaction`] only. What does not lie
-/// there (members who wait, timers) a shard may change whenever it is called.
+/// Persisted state changes only in [`Shard::replay`] and [`Shard::end_transaction`]. Transient state, such as
+/// parked requests and timers, may change in any call.
 pub trait Shard: Clone + core::fmt::Debug {
-    /// What waits for a write, with all that is needed to go on.
+    /// Continuation of a write.
     type Later: Clone + core::fmt::Debug;
 
-    /// An empty shard.
     fn new(ctx: &Ctx<'_>, partition: i32) -> Self;
 
-    /// A record of the partition: found while loading, or appended just now, and in that case not yet committed. What
-    /// is not understood is skipped.
+    /// Applies a record that was read while loading, or that was just appended and is not committed yet.
+    /// Unknown records are skipped.
     fn replay(&mut self, batch: &BatchInfo, key: &[u8], value: Option<&[u8]>);
 
-    /// A marker of the partition, at `offset`: the transaction of this producer has ended.
+    /// Applies the transaction marker of a producer at `offset`.
     fn end_transaction(&mut self, producer_id: i64, producer_epoch: i16, commit: bool, offset: i64);
 
-    /// All below this offset is committed: what lies there is what others may be told of.
+    /// Called when everything below `high_watermark` is committed and may be exposed to clients.
     fn committed(&mut self, high_watermark: i64) {
         let _ = high_watermark;
     }
 
-    /// All of the partition was replayed: timers begin.
+    /// Called after the whole partition has been replayed. Starts the timers.
     fn loaded(&mut self, cx: &mut ShardCx<'_, '_, Self::Later>);
 
-    /// A write is committed; or it was refused, and nothing of it was replayed; or, with REQUEST_TIMED_OUT or
-    /// NOT_COORDINATOR, it was appended and its fate is open.
+    /// Completes a write. With REQUEST_TIMED_OUT or NOT_COORDINATOR it was appended and may still commit;
+    /// with any other error it was rejected and not replayed.
     fn completed(
         &mut self,
         cx: &mut ShardCx<'_, '_, Self::Later>,
@@ -79,23 +77,23 @@ pub trait Shard: Clone + core::fmt::Debug {
         result: Result<(), ErrorCode>,
     );
 
-    /// When [`Shard::on_timer`] has something to do.
+    /// Returns the next time to call [`Shard::on_timer`].
     fn deadline(&self) -> Option<Instant>;
 
-    /// The deadline is here.
     fn on_timer(&mut self, cx: &mut ShardCx<'_, '_, Self::Later>);
 
-    /// The metadata changed: topics, configurations.
+    /// Called when topics or configurations have changed.
     fn on_metadata(&mut self, cx: &mut ShardCx<'_, '_, Self::Later>, delta: &crate::metadata::ImageDelta);
 
-    /// Leadership went elsewhere: whoever waits for anything but a write is told so. Nothing may be written.
+    /// Called when leadership is lost, to fail the parked requests that do not wait for a write. Must not
+    /// write.
     fn unload(&mut self, cx: &mut ShardCx<'_, '_, Self::Later>);
 
-    /// What must hold between inputs; panics if it does not.
+    /// Panics if an invariant that holds between inputs is violated.
     fn check_invariants(&self);
 }
 
-/// Records of one write: one batch.
+/// The records of one write, appended as one batch.
 #[derive(Clone, Debug)]
 pub struct Records {
     batch: BatchBuilder,
@@ -103,7 +101,7 @@ pub struct Records {
 }
 
 impl Records {
-    /// No records, to be stamped with the time of `ctx`.
+    /// Creates an empty batch whose records get the current time of `ctx`.
     pub fn new(ctx: &Ctx<'_>) -> Records {
         Records { batch: BatchBuilder::new(), now_ms: ctx.now.wall_ms }
     }
@@ -113,42 +111,36 @@ impl Records {
         self.batch.append(self.now_ms, Some(key), value, &[]);
     }
 
-    /// How many there are.
     pub fn len(&self) -> usize {
         self.batch.count() as usize
     }
 
-    /// Whether there are none.
     pub fn is_empty(&self) -> bool {
         self.batch.is_empty()
     }
 }
 
-/// The transaction of a producer, as far as a partition's log needs to know it.
+/// The producer state that a transactional append needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Transaction {
-    /// The producer's id.
     pub producer_id: i64,
-    /// The producer's epoch.
     pub producer_epoch: i16,
-    /// Whether its coordinator knows that the partition takes part.
+    /// Whether the transaction coordinator has confirmed that the partition is in the transaction.
     pub verification: Verification,
 }
 
-/// A write that a shard asked for.
+/// A write requested by a shard.
 #[derive(Debug)]
 pub(super) enum Write<L> {
     Records { records: Records, transaction: Option<Transaction>, later: L },
     AfterAll { later: L },
 }
 
-/// What a shard may use while it handles something.
+/// Context of a call into a shard.
 pub struct ShardCx<'c, 'n, L> {
-    /// Time, disk, outputs, connections, chance, configuration.
+    /// Clock, disk, outputs, connections, RNG and configuration.
     pub ctx: &'c mut Ctx<'n>,
-    /// The metadata.
     pub image: &'c MetadataImage,
-    /// The shard's partition.
     pub partition: i32,
     /// The leader epoch of the partition: the coordinator's epoch.
     pub epoch: i32,
@@ -156,18 +148,18 @@ pub struct ShardCx<'c, 'n, L> {
 }
 
 impl<'c, 'n, L> ShardCx<'c, 'n, L> {
-    /// For answers where no shard is.
+    /// Creates a context without a shard, for sending error responses.
     pub(super) fn outside(parts: &'c mut Parts<'_, 'n>, writes: &'c mut Vec<Write<L>>) -> ShardCx<'c, 'n, L> {
         ShardCx { ctx: &mut *parts.ctx, image: parts.image, partition: -1, epoch: -1, writes }
     }
 
-    /// Empty records, to be given to [`ShardCx::write`].
+    /// Returns an empty batch for [`ShardCx::write`].
     pub fn records(&self) -> Records {
         Records::new(self.ctx)
     }
 
-    /// Appends records as one batch. They are replayed at once, `later` comes back when they are committed. No records
-    /// are nothing to write: `later` comes back when all that was written before is committed.
+    /// Appends records as one batch and replays them immediately. `deferred` completes when they are
+    /// committed, or, if there are none, when all earlier writes are.
     pub fn write(&mut self, records: Records, later: L) {
         if records.is_empty() {
             return self.after_commit(later);
@@ -175,22 +167,22 @@ impl<'c, 'n, L> ShardCx<'c, 'n, L> {
         self.writes.push(Write::Records { records, transaction: None, later });
     }
 
-    /// The same in the transaction of a producer.
+    /// Like [`ShardCx::write`], but inside a producer's transaction.
     pub fn write_in_transaction(&mut self, transaction: Transaction, records: Records, later: L) {
         self.writes.push(Write::Records { records, transaction: Some(transaction), later });
     }
 
-    /// Goes on when all that was written so far is committed: for answers that must tell only of what will last.
+    /// Completes `deferred` when all earlier writes are committed, for responses that must not expose
+    /// uncommitted state.
     pub fn after_commit(&mut self, later: L) {
         self.writes.push(Write::AfterAll { later });
     }
 
-    /// Answers a request.
     pub fn respond<'r, M: Message<'r>>(&mut self, token: RequestToken, response: &M) {
         self.ctx.net.respond(self.ctx.out, token, response);
     }
 
-    /// Reports a fact, if anybody listens.
+    /// Emits an event if events are enabled.
     pub fn event(&mut self, make: impl FnOnce() -> Event) {
         self.ctx.event(make);
     }
@@ -211,7 +203,7 @@ impl<'c, 'n, L> ShardCx<'c, 'n, L> {
 struct Pending<L> {
     required_offset: i64,
     deadline: Instant,
-    /// Nobody waits for a transaction's marker itself.
+    /// `None` for a transaction marker, which has no continuation.
     later: Option<L>,
 }
 
@@ -225,13 +217,11 @@ struct Slot<S: Shard> {
     pending: VecDeque<Pending<S::Later>>,
 }
 
-/// What a coordinator needs of its broker for one call.
+/// The parts of the broker that a coordinator borrows for one call.
 pub struct Parts<'c, 'n> {
-    /// Time, disk, outputs, connections, chance, configuration.
+    /// Clock, disk, outputs, connections, RNG and configuration.
     pub ctx: &'c mut Ctx<'n>,
-    /// The metadata.
     pub image: &'c MetadataImage,
-    /// The replicas, of which some are the coordinators'.
     pub replicas: &'c mut ReplicaManager,
 }
 
@@ -242,12 +232,11 @@ pub struct Runtime<S: Shard> {
     write_timeout: Nanos,
     compression: Compression,
     shards: SortedMap<i32, Slot<S>>,
-    /// Not later than the soonest deadline of all shards.
+    /// Lower bound on the earliest deadline of all shards.
     deadline: Option<Instant>,
 }
 
 impl<S: Shard> Runtime<S> {
-    /// A runtime without shards.
     pub fn new(topic: &str, write_timeout: Nanos, compression: Compression) -> Runtime<S> {
         Runtime {
             topic: Arc::from(topic),
@@ -258,27 +247,26 @@ impl<S: Shard> Runtime<S> {
         }
     }
 
-    /// The topic.
     pub fn topic(&self) -> &Arc<str> {
         &self.topic
     }
 
-    /// The partitions of which there are shards.
+    /// Returns the partitions that have a loaded shard.
     pub fn active(&self) -> impl Iterator<Item = i32> + '_ {
         self.shards.keys().copied()
     }
 
-    /// The shard of a partition, for looking.
+    /// Returns a partition's shard for reading.
     pub fn shard(&self, partition: i32) -> Option<&S> {
         self.shards.get(&partition).map(|slot| &slot.shard)
     }
 
-    /// All shards, for looking.
+    /// Iterates over all shards for reading.
     pub fn shards(&self) -> impl Iterator<Item = (i32, &S)> {
         self.shards.iter().map(|(partition, slot)| (*partition, &slot.shard))
     }
 
-    /// Whether a partition has writes that are not committed.
+    /// Returns true if a partition has uncommitted writes.
     pub fn has_pending(&self, partition: i32) -> bool {
         self.shards.get(&partition).is_some_and(|slot| !slot.pending.is_empty())
     }
@@ -288,7 +276,8 @@ impl<S: Shard> Runtime<S> {
         self.shards.get(&partition).map(|slot| slot.epoch)
     }
 
-    /// Calls the shard of a partition, and carries out what it wants written. NOT_COORDINATOR if there is none.
+    /// Calls a partition's shard and executes the writes that it requests. Fails with NOT_COORDINATOR if
+    /// there is no such shard.
     pub fn with<R>(
         &mut self,
         parts: &mut Parts<'_, '_>,
@@ -310,7 +299,7 @@ impl<S: Shard> Runtime<S> {
         Ok(result)
     }
 
-    /// Carries out writes, and whatever follows from those that end at once.
+    /// Executes writes, including those that follow from writes that complete immediately.
     fn carry_out(&mut self, parts: &mut Parts<'_, '_>, partition: i32, writes: Vec<Write<S::Later>>) {
         let mut queue: VecDeque<Write<S::Later>> = writes.into();
         while let Some(write) = queue.pop_front() {
@@ -323,7 +312,7 @@ impl<S: Shard> Runtime<S> {
                         compression: self.compression,
                         producer_id: transaction.map_or(-1, |t| t.producer_id),
                         producer_epoch: transaction.map_or(-1, |t| t.producer_epoch),
-                        // Kafka's coordinators number their records too.
+                        // Kafka's coordinators also set a base sequence.
                         base_sequence: 0,
                         transactional: transaction.is_some(),
                         ..BatchOptions::default()
@@ -359,7 +348,7 @@ impl<S: Shard> Runtime<S> {
                 },
             };
             match result {
-                // What it was told before stays in order: nobody overtakes.
+                // Complete immediately only if nothing is pending, so that writes complete in order.
                 Ok(end)
                     if slot.pending.is_empty() && is_committed(parts.replicas, of, slot.epoch, end)
                         || parts.ctx.config.mutants.has(Mutant::CommitAckedUnreplicated) =>
@@ -376,7 +365,7 @@ impl<S: Shard> Runtime<S> {
         }
     }
 
-    /// Tells a shard how a write ended; what it wants written then comes behind the rest.
+    /// Passes a write's result to its shard, and queues any follow-up writes after the others.
     fn complete(
         &mut self,
         parts: &mut Parts<'_, '_>,
@@ -398,7 +387,7 @@ impl<S: Shard> Runtime<S> {
         queue.extend(writes);
     }
 
-    /// A partition of the topic changed.
+    /// Handles a leadership change or a commit in a partition of the topic.
     pub fn on_signal(&mut self, parts: &mut Parts<'_, '_>, signal: &StateSignal) {
         debug_assert_eq!(signal.topic, self.topic);
         match signal.what {
@@ -413,7 +402,7 @@ impl<S: Shard> Runtime<S> {
         }
     }
 
-    /// Reads a partition from its start to its end.
+    /// Loads a shard by replaying its whole partition.
     fn load(&mut self, parts: &mut Parts<'_, '_>, partition: i32, epoch: i32) {
         let of = StatePartition { topic: &self.topic, partition };
         let Some(log) = parts.replicas.state_log(of, epoch) else { return };
@@ -434,7 +423,7 @@ impl<S: Shard> Runtime<S> {
         let _ = self.with(parts, partition, |shard, cx| shard.loaded(cx));
     }
 
-    /// Drops a shard; whoever waits is told NOT_COORDINATOR.
+    /// Drops a shard and fails its pending requests with NOT_COORDINATOR.
     fn unload(&mut self, parts: &mut Parts<'_, '_>, partition: i32) {
         let Some(mut slot) = self.shards.remove(&partition) else { return };
         let mut writes = Vec::new();
@@ -462,7 +451,7 @@ impl<S: Shard> Runtime<S> {
         while let Some(slot) = self.shards.get_mut(&partition)
             && slot.pending.front().is_some_and(|first| first.required_offset <= high_watermark)
         {
-            let first = slot.pending.pop_front().expect("it was just seen");
+            let first = slot.pending.pop_front().expect("the loop condition checked the first pending write");
             let Some(later) = first.later else { continue };
             self.complete(parts, partition, later, Ok(()), &mut queue);
         }
@@ -470,8 +459,8 @@ impl<S: Shard> Runtime<S> {
         self.arm(partition);
     }
 
-    /// A marker was appended to a partition by this broker as its leader: a write as any other, for whose commit others
-    /// may have to wait.
+    /// Applies a marker that this broker appended as the partition's leader. It counts as a pending write,
+    /// whose commit later responses may have to wait for.
     pub fn marker_appended(
         &mut self,
         now: Instant,
@@ -489,23 +478,22 @@ impl<S: Shard> Runtime<S> {
         self.arm(partition);
     }
 
-    /// The metadata changed.
     pub fn on_metadata(&mut self, parts: &mut Parts<'_, '_>, delta: &crate::metadata::ImageDelta) {
         for partition in self.shards.keys().copied().collect::<Vec<_>>() {
             let _ = self.with(parts, partition, |shard, cx| shard.on_metadata(cx, delta));
         }
     }
 
-    /// What must hold between inputs; panics if it does not.
+    /// Panics if an invariant that holds between inputs is violated.
     pub fn check_invariants(&self) {
         for (partition, slot) in &self.shards {
             let kept_in_mind = |due| self.deadline.is_some_and(|known| known <= due);
-            assert!(slot.due().is_none_or(kept_in_mind), "{}-{partition} would be forgotten", self.topic);
+            assert!(slot.due().is_none_or(kept_in_mind), "the runtime's deadline must cover that of {}-{partition}", self.topic);
             slot.shard.check_invariants();
         }
     }
 
-    /// When [`Runtime::on_timer`] has something to do, or a little before.
+    /// Returns a lower bound on the next time to call [`Runtime::on_timer`].
     #[inline]
     pub fn deadline(&self) -> Option<Instant> {
         self.deadline
@@ -517,7 +505,6 @@ impl<S: Shard> Runtime<S> {
         }
     }
 
-    /// The deadline is here.
     pub fn on_timer(&mut self, parts: &mut Parts<'_, '_>) {
         let now = parts.ctx.now.mono;
         if self.deadline.is_none_or(|at| at > now) {
@@ -538,14 +525,14 @@ impl<S: Shard> Runtime<S> {
         self.deadline = self.shards.values().filter_map(Slot::due).min();
     }
 
-    /// Writes that nobody committed in time.
+    /// Fails the writes that were not committed before their deadline.
     fn time_out(&mut self, parts: &mut Parts<'_, '_>, partition: i32) {
         let mut queue = VecDeque::new();
         let now = parts.ctx.now.mono;
         while let Some(slot) = self.shards.get_mut(&partition)
             && slot.pending.front().is_some_and(|first| first.deadline <= now)
         {
-            let first = slot.pending.pop_front().expect("it was just seen");
+            let first = slot.pending.pop_front().expect("the loop condition checked the first pending write");
             let Some(later) = first.later else { continue };
             self.complete(parts, partition, later, Err(ErrorCode::REQUEST_TIMED_OUT), &mut queue);
         }
@@ -567,7 +554,8 @@ fn is_committed(replicas: &ReplicaManager, of: StatePartition<'_>, epoch: i32, o
     replicas.state_log(of, epoch).is_some_and(|log| log.high_watermark >= offset)
 }
 
-/// Replays batches; `base` is where a batch that was just built lies. The offset behind the last one, if there is any.
+/// Replays batches and returns the offset after the last one, if any. `base` is the base offset of a batch
+/// that was just built and appended.
 pub(super) fn replay<S: Shard>(
     shard: &mut S,
     codecs: &dyn Codecs,

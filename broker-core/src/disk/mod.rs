@@ -1,8 +1,8 @@
-//! The port to the files of a node.
+//! A node's interface to its file system.
 //!
-//! Reads and appends are synchronous and land in the page cache. Durability is asynchronous: [`Disk::sync`] and
-//! [`Disk::replace`] return a [`Ticket`], and the driver later hands `Input::Synced` with it to the node. What must be
-//! durable before something else happens waits inside the core.
+//! Reads and appends are synchronous and go through the page cache. Durability is asynchronous:
+//! [`Disk::sync`] and [`Disk::replace`] return a [`Ticket`], which the driver later passes to the node in
+//! `Input::Synced`. The core itself defers any action that depends on a write being durable.
 //!
 //! Paths are relative to the host's root, `/`-separated, without a leading slash: `data/purchases-0/00….log`.
 
@@ -13,52 +13,50 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use wire::Rope;
 
-/// An open file of this process. Ids are the disk's, and end with the process.
+/// Handle of an open file. The disk assigns it, and it is valid until the process exits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FileId(pub u64);
 
-/// A durability request under way: comes back in `Input::Synced`, exactly once, unless the process dies first.
+/// Identifies a pending sync. It is returned in `Input::Synced` exactly once, unless the process dies first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ticket(pub u64);
 
-/// Why a file operation failed. After a failed write or sync the log directory goes offline, as Kafka's does.
+/// Error of a file operation. As in Kafka, a failed write or sync takes the log directory offline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, thiserror::Error)]
 pub enum DiskError {
-    /// No such file or directory.
     #[error("no such file or directory")]
     NotFound,
-    /// It exists already (rename onto a directory, mkdir of a file).
+    /// The path already exists (rename onto a directory, mkdir over a file).
     #[error("file exists")]
     Exists,
-    /// No space is left on the device.
     #[error("no space left on device")]
     Full,
-    /// The medium failed to read or write.
+    /// The device failed to read or write.
     #[error("input/output error")]
     Io,
-    /// A read reaches beyond the end of the file.
+    /// A read extends past the end of the file.
     #[error("unexpected end of file")]
     Eof,
 }
 
-/// The files of one host, as one process sees them.
+/// The file system of one host, as seen by one process.
 pub trait Disk {
     /// Opens a file for reading and appending; creates it when `create` is set and it is missing.
     fn open(&mut self, path: &str, create: bool) -> Result<FileId, DiskError>;
 
-    /// Closes an open file. Says nothing of durability.
+    /// Closes a file without syncing it.
     fn close(&mut self, file: FileId);
 
-    /// Makes a directory and its missing parents; one that exists is no error.
+    /// Creates a directory and any missing parents. Succeeds if it already exists.
     fn mkdir(&mut self, path: &str) -> Result<(), DiskError>;
 
-    /// The names in a directory, sorted by bytes.
+    /// Returns the names in a directory, sorted bytewise.
     fn list(&mut self, path: &str) -> Result<Vec<String>, DiskError>;
 
     /// Renames a file or a directory; an existing file at `to` is replaced. Open files stay open.
     fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError>;
 
-    /// Removes a file, or a directory with all that is in it.
+    /// Removes a file, or a directory recursively.
     fn remove(&mut self, path: &str) -> Result<(), DiskError>;
 
     /// The length of an open file, in bytes.
@@ -67,27 +65,28 @@ pub trait Disk {
     /// Appends `len` bytes from `offset` to `out`, sharing the cached chunks. [`DiskError::Eof`] if the file is shorter.
     fn read(&mut self, file: FileId, offset: u64, len: usize, out: &mut Rope) -> Result<(), DiskError>;
 
-    /// Copies `out.len()` bytes from `offset`: for headers and other small things. [`DiskError::Eof`] as above.
+    /// Copies `out.len()` bytes from `offset`. Intended for small reads such as headers. Fails with
+    /// [`DiskError::Eof`] if the file is shorter.
     fn read_at(&mut self, file: FileId, offset: u64, out: &mut [u8]) -> Result<(), DiskError>;
 
-    /// Appends all pieces at the end of the file; on an error none or a part of them was written.
+    /// Appends all pieces to the file. After an error, some of the bytes may have been written.
     fn append(&mut self, file: FileId, pieces: &[Bytes]) -> Result<(), DiskError>;
 
-    /// Cuts an open file to `len` bytes.
+    /// Truncates an open file to `len` bytes.
     fn truncate(&mut self, file: FileId, len: u64) -> Result<(), DiskError>;
 
     /// Replaces a whole small file: temporary file, fsync, rename, fsync of the directory, as one operation.
     ///
-    /// Reads see the new content at once; it is durable when the ticket comes back.
+    /// Reads see the new content immediately. It is durable once the ticket completes.
     fn replace(&mut self, path: &str, content: Bytes) -> Ticket;
 
     /// Flushes an open file.
     fn sync(&mut self, file: FileId) -> Ticket;
 
-    /// Flushes a directory: the names in it.
+    /// Flushes the entries of a directory.
     fn sync_dir(&mut self, path: &str) -> Ticket;
 
-    /// The whole content of a small file.
+    /// Reads a small file completely.
     fn read_file(&mut self, path: &str) -> Result<Bytes, DiskError> {
         let file = self.open(path, false)?;
         let len = self.len(file)?;
@@ -97,6 +96,6 @@ pub trait Disk {
         result.map(|()| rope.to_bytes())
     }
 
-    /// Whether a file or directory is there.
+    /// Returns true if a file or directory exists at `path`.
     fn exists(&mut self, path: &str) -> bool;
 }

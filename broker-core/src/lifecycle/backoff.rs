@@ -1,11 +1,11 @@
-//! Exponential backoff with a little chance in it (`ExponentialBackoff`).
+//! Exponential backoff with jitter (`ExponentialBackoff`).
 
 use rand_core::Rng as _;
 use wire::drive::Nanos;
 
 use crate::ctx::Rng;
 
-/// Waits of 100 ms, doubled with each failure, at most `max`, each ±2 %.
+/// Returns 100 ms, doubled for each failure and capped at `max`, with ±2 % jitter.
 pub(super) fn after_failures(failures: u32, max: Nanos, rng: &mut Rng) -> Nanos {
     let initial = Nanos::from_millis(100).0;
     let term = initial.saturating_mul(1 << failures.min(30)).min(max.0.max(initial));

@@ -1,4 +1,4 @@
-//! The life of a broker: it registers, catches up, is unfenced, sends heartbeats, and asks before it leaves.
+//! Broker lifecycle: registration, metadata catch-up, unfencing, heartbeats and controlled shutdown.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -19,67 +19,66 @@ use crate::event::Event;
 use crate::metadata::feature;
 use crate::net::{Call, CallOutcome, Peer};
 
-/// How long an orderly shutdown waits for the controller's leave (`KafkaBroker.shutdown`).
+/// Maximum time that a controlled shutdown waits for the controller's approval (`KafkaBroker.shutdown`).
 const CONTROLLED_SHUTDOWN_TIMEOUT: Nanos = Nanos::from_secs(300);
-/// PLAINTEXT, as registrations number the security protocols.
+/// Id of the PLAINTEXT security protocol in registration requests.
 pub(super) const PLAINTEXT: i16 = 0;
 
-/// Where a broker stands in its life (`BrokerState`).
+/// Lifecycle state of a broker (Kafka's `BrokerState`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum BrokerState {
-    /// Registers and catches up with the cluster's metadata.
+    /// Registering and catching up with the cluster metadata.
     Starting,
-    /// Has caught up, opens its logs, and waits to be unfenced.
+    /// Caught up; loading logs and waiting to be unfenced.
     Recovery,
-    /// Serves.
+    /// Unfenced and serving requests.
     Running,
-    /// Asks the controller to move its leaderships away.
+    /// Waiting for the controller to move partition leadership away.
     PendingControlledShutdown,
-    /// Talks to the controller no more.
+    /// No longer communicating with the controller.
     ShuttingDown,
 }
 
-/// What the node must do because the broker got further.
+/// A lifecycle transition that the node must act on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Progress {
     /// The broker is registered.
     Registered {
-        /// Its broker epoch from now on.
+        /// The new broker epoch.
         epoch: i64,
     },
-    /// The image holds the broker's own registration: replicas may be started from it.
+    /// The metadata image contains the broker's own registration, so replicas can be started from it.
     CaughtUp,
-    /// The broker serves.
+    /// The broker was unfenced and serves requests.
     Unfenced,
-    /// The broker may leave, or has waited long enough.
+    /// The broker may shut down: the controller approved, or the wait timed out.
     MayStop {
-        /// Whether the controller agreed.
+        /// True if the controller approved.
         granted: bool,
     },
-    /// The broker could not register in time: the process ends.
+    /// Registration timed out. The process must exit.
     NotRegistered,
-    /// The controllers could not be told in time that a log directory failed: the process ends.
+    /// A log directory failure could not be reported to the controller in time. The process must exit.
     DirectoryFailureUntold(Uuid),
 }
 
-/// What a broker tells of itself.
+/// The identifiers that a broker sends in its registration.
 #[derive(Clone, Debug)]
 pub struct Identity {
-    /// The cluster's id.
     pub cluster_id: String,
-    /// This incarnation's id: drawn at each start.
+    /// Random id, generated at each start.
     pub incarnation_id: Uuid,
-    /// The ids of its log directories.
+    /// Ids of the broker's log directories.
     pub directories: Vec<Uuid>,
-    /// The broker epoch in the mark of a clean shutdown, if there was one.
+    /// Broker epoch from the clean-shutdown marker, if there was one.
     pub previous_broker_epoch: Option<i64>,
 }
 
 #[derive(Clone, Copy)]
 struct OfflineDirectory {
-    /// Whether a controller has heard of it.
+    /// True once a controller has acknowledged the failure.
     told: bool,
-    /// When the broker gives up telling.
+    /// Deadline for reporting the failure.
     give_up_at: Instant,
 }
 
@@ -94,9 +93,9 @@ pub struct BrokerLifecycle {
     ready_to_unfence: bool,
     shutdown_answered: bool,
     offline: SortedMap<Uuid, OfflineDirectory>,
-    /// When to communicate next.
+    /// Time of the next request to the controller.
     next_at: Option<Instant>,
-    /// Whether something changed while a request was under way: the next one follows at once.
+    /// True if the state changed while a request was in flight, so the next request must be sent immediately.
     next_at_once: bool,
     attempt: Option<(LifecycleCall, Attempt)>,
     register_by: Instant,
@@ -107,7 +106,7 @@ pub struct BrokerLifecycle {
 }
 
 impl BrokerLifecycle {
-    /// A broker that has just started, and registers at once.
+    /// Creates the lifecycle of a newly started broker, which registers immediately.
     pub fn new(config: &NodeConfig, identity: Identity, now: Instant) -> BrokerLifecycle {
         let session_timeout = config.controller.session_timeout;
         BrokerLifecycle {
@@ -130,29 +129,27 @@ impl BrokerLifecycle {
         }
     }
 
-    /// Where the broker stands.
     pub fn state(&self) -> BrokerState {
         self.state
     }
 
-    /// The broker epoch of this registration; -1 before it.
+    /// Returns the broker epoch, or -1 before registration.
     pub fn epoch(&self) -> i64 {
         self.epoch
     }
 
-    /// What the broker tells of itself.
     pub fn identity(&self) -> &Identity {
         &self.identity
     }
 
-    /// The replicas are started: the next heartbeat, which leaves at once, asks to be unfenced.
+    /// Signals that the replicas have started, and schedules an immediate heartbeat that requests unfencing.
     pub fn set_ready_to_unfence(&mut self, now: Instant) {
         self.ready_to_unfence = true;
         self.communicate_at(now);
     }
 
-    /// The controller shall move this broker's leaderships away. [`Progress::MayStop`] follows; at once, if the broker
-    /// does not serve yet or the configuration wants no controlled shutdown.
+    /// Asks the controller to move this broker's leadership away. [`Progress::MayStop`] follows. It is
+    /// returned immediately if the broker is not running yet or controlled shutdown is disabled.
     pub fn begin_controlled_shutdown(&mut self, ctx: &mut Ctx<'_>) -> Option<Progress> {
         match self.state {
             BrokerState::Running if ctx.config.lifecycle.controlled_shutdown_enable => {
@@ -169,7 +166,7 @@ impl BrokerLifecycle {
         }
     }
 
-    /// A log directory failed: the next heartbeat, which leaves at once, says so.
+    /// Records a log directory failure and schedules an immediate heartbeat to report it.
     pub fn directory_failed(&mut self, ctx: &Ctx<'_>, directory: Uuid) {
         let give_up_at = ctx.now.mono + ctx.config.lifecycle.log_dir_failure_timeout;
         self.offline.entry(directory).or_insert(OfflineDirectory { told: false, give_up_at });
@@ -178,7 +175,7 @@ impl BrokerLifecycle {
         }
     }
 
-    /// When [`BrokerLifecycle::on_timer`] has something to do.
+    /// Returns the time at which [`BrokerLifecycle::on_timer`] must be called next.
     #[inline(always)]
     pub fn deadline(&self) -> Option<Instant> {
         if self.state == BrokerState::ShuttingDown {
@@ -196,13 +193,14 @@ impl BrokerLifecycle {
         Instant::soonest([communication, registration, self.stop_by, untold])
     }
 
-    /// When the controller must have heard of a log directory that failed.
+    /// Returns the earliest deadline for reporting a failed log directory to the controller.
     #[cold]
     fn gives_up_telling(&self) -> Option<Instant> {
         self.offline.values().filter(|d| !d.told).map(|d| d.give_up_at).min()
     }
 
-    /// Communicates, and gives up what took too long. `metadata_offset` is that of the last record applied.
+    /// Sends the request that is due and handles expired deadlines. `metadata_offset` is the offset of the
+    /// last applied record.
     pub fn on_timer(&mut self, ctx: &mut Ctx<'_>, metadata_offset: i64) -> Option<Progress> {
         if self.state == BrokerState::ShuttingDown {
             return None;
@@ -226,7 +224,7 @@ impl BrokerLifecycle {
         None
     }
 
-    /// Sends the request under way, if it is its time.
+    /// Sends the pending request if it is due.
     fn pursue(&mut self, ctx: &mut Ctx<'_>, metadata_offset: i64) {
         let now = ctx.now.mono;
         let Some((call, attempt)) = &mut self.attempt else { return };
@@ -295,7 +293,7 @@ impl BrokerLifecycle {
         ctx.net.call(ctx.now, ctx.out, to, request, version, self.request_timeout, call);
     }
 
-    /// A request of this broker ended.
+    /// Handles the outcome of a registration or heartbeat request.
     pub fn handle_outcome(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -355,7 +353,7 @@ impl BrokerLifecycle {
         }
         match self.state {
             BrokerState::Starting => {
-                // Where nothing has to be recovered, this lets a broker start a bit quicker.
+                // The short interval speeds up startup when there is nothing to recover.
                 self.communicate_after(now, Nanos::from_millis(10));
                 if !response.is_caught_up {
                     return None;
@@ -377,7 +375,7 @@ impl BrokerLifecycle {
             }
             BrokerState::PendingControlledShutdown if response.should_shut_down => Some(self.stop(ctx, true)),
             BrokerState::PendingControlledShutdown => {
-                // The first answer is followed a bit sooner, for when the leaderships move quickly.
+                // Send the second heartbeat early, in case leadership moves quickly.
                 let first = !core::mem::replace(&mut self.shutdown_answered, true);
                 let wait = if first { Nanos::from_millis(50) } else { self.heartbeat_interval };
                 self.communicate_after(now, wait);
@@ -387,7 +385,7 @@ impl BrokerLifecycle {
         }
     }
 
-    /// No more communication with the controller.
+    /// Stops all communication with the controller.
     fn stop(&mut self, ctx: &mut Ctx<'_>, granted: bool) -> Progress {
         if self.state == BrokerState::PendingControlledShutdown {
             ctx.event(|| Event::ControlledShutdownCompleted { granted });
@@ -413,7 +411,7 @@ impl BrokerLifecycle {
     }
 
     fn communicate_after_failure(&mut self, now: Instant) {
-        // Never at once after a failure.
+        // Always wait after a failure, even if an immediate request was scheduled.
         self.next_at_once = false;
         self.communicate_after(now, self.heartbeat_interval);
     }
@@ -433,7 +431,7 @@ impl Answer {
     }
 }
 
-/// The latest stable version of a request.
+/// Returns the latest stable version of a request.
 pub(super) fn latest<'r, R: Request<'r>>() -> i16 {
     R::KEY.info().stable().map_or(R::MAX_VERSION, |range| range.max)
 }

@@ -1,4 +1,4 @@
-//! A controller's registration (KIP-919): its endpoints and features, in the metadata log.
+//! Registers a controller's endpoints and features in the metadata log (KIP-919).
 
 use wire::drive::{Instant, Nanos};
 use wire::error::ErrorCode;
@@ -12,12 +12,13 @@ use crate::ctx::Ctx;
 use crate::metadata::{MetadataImage, feature};
 use crate::net::{Call, CallOutcome, Peer};
 
-/// The longest wait between attempts.
+/// Maximum backoff between attempts.
 const BACKOFF_MAX: Nanos = Nanos::from_secs(120);
-/// 3.7-IV0, the first metadata version with registrations of controllers.
+/// 3.7-IV0, the first metadata version that supports controller registration.
 const REGISTRATION_SUPPORTED: i16 = 15;
 
-/// `ControllerRegistrationManager`: registers until the log says that this incarnation is registered.
+/// Kafka's `ControllerRegistrationManager`: retries until the metadata log contains this incarnation's
+/// registration.
 #[derive(Clone)]
 pub struct ControllerRegistrar {
     incarnation_id: Uuid,
@@ -29,7 +30,6 @@ pub struct ControllerRegistrar {
 }
 
 impl ControllerRegistrar {
-    /// A controller that has just started.
     pub fn new(incarnation_id: Uuid) -> ControllerRegistrar {
         ControllerRegistrar {
             incarnation_id,
@@ -41,7 +41,7 @@ impl ControllerRegistrar {
         }
     }
 
-    /// Committed metadata changed what concerns this: features, or this controller's registration.
+    /// Handles a committed change to the features or to this controller's registration.
     pub fn on_metadata(&mut self, now: Instant, id: i32, image: &MetadataImage) {
         self.supported = image.features.metadata_version() >= REGISTRATION_SUPPORTED;
         let registration = image.controllers.get(&id);
@@ -55,14 +55,14 @@ impl ControllerRegistrar {
         self.supported && !self.registered
     }
 
-    /// No more communication.
+    /// Stops all communication with the active controller.
     pub fn stop(&mut self) {
         self.supported = false;
         self.attempt = None;
         self.next_at = None;
     }
 
-    /// When [`ControllerRegistrar::on_timer`] has something to do.
+    /// Returns the time at which [`ControllerRegistrar::on_timer`] must be called next.
     pub fn deadline(&self) -> Option<Instant> {
         match &self.attempt {
             Some(attempt) => attempt.due(),
@@ -70,7 +70,7 @@ impl ControllerRegistrar {
         }
     }
 
-    /// Registers, when it is time.
+    /// Sends the registration if it is due.
     pub fn on_timer(&mut self, ctx: &mut Ctx<'_>) {
         let now = ctx.now.mono;
         if self.attempt.is_none() && self.next_at.is_some_and(|at| at <= now) {
@@ -89,7 +89,7 @@ impl ControllerRegistrar {
         if attempt.due().is_none_or(|at| at > now) {
             return;
         }
-        // It may be retried for as long as there is a quorum to be found.
+        // No timeout: retry until an active controller is found.
         match attempt.next(now, ctx.net, None) {
             Next::Send(peer) => self.send(ctx, peer),
             Next::Wait | Next::Expired => {}
@@ -122,7 +122,7 @@ impl ControllerRegistrar {
         ctx.net.call(ctx.now, ctx.out, to, &request, version, timeout, call);
     }
 
-    /// A registration ended.
+    /// Handles the outcome of a registration request.
     pub fn handle_outcome(&mut self, ctx: &mut Ctx<'_>, outcome: CallOutcome) {
         let now = ctx.now.mono;
         let Some(attempt) = &mut self.attempt else { return };

@@ -1,4 +1,5 @@
-//! A broker's and a controller's life in its cluster: registration, heartbeats, unfencing, controlled shutdown.
+//! Cluster membership of brokers and controllers: registration, heartbeats, unfencing and controlled
+//! shutdown.
 //!
 //! [`BrokerLifecycle`] follows `BrokerLifecycleManager`, [`ControllerRegistrar`] follows `ControllerRegistrationManager`
 //! (KIP-631, KIP-919). Both talk to the active controller over a connection of their own, also when the controller is
@@ -13,7 +14,7 @@ pub use broker::{BrokerLifecycle, BrokerState, Identity, Progress};
 pub use controller::ControllerRegistrar;
 pub(crate) use to_controller::{Attempt, Next};
 
-/// What the lifecycle keeps of a request to the active controller until its answer comes.
+/// Identifies an in-flight lifecycle request to the active controller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LifecycleCall {
     /// BrokerRegistration.

@@ -1,48 +1,48 @@
-//! A request on its way to the active controller (`NodeToControllerRequestThread`).
+//! Retry state of a request to the active controller (`NodeToControllerRequestThread`).
 //!
-//! The active controller is the quorum's leader as this node knows it. A request whose connection breaks, or that meets
-//! a controller that is no longer active, looks for the controller again, until its time is up.
+//! The active controller is the quorum leader known to this node. After a disconnect or NOT_CONTROLLER, the
+//! controller is looked up again and the request is retried until it times out.
 
 use wire::drive::{Instant, Nanos};
 
 use crate::net::{Net, Peer};
 
-/// How long to wait for a controller to become known before looking again.
+/// Backoff while no active controller is known.
 const NO_CONTROLLER_BACKOFF: Nanos = Nanos::from_millis(100);
-/// How long to wait after a controller said that it is not the active one.
+/// Backoff after a NOT_CONTROLLER response.
 const NOT_CONTROLLER_BACKOFF: Nanos = Nanos::from_millis(50);
 
-/// One request, through all its attempts.
+/// State of one request across its retries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Attempt {
     created: Instant,
-    /// When to try again; absent while it is under way.
+    /// Time of the next retry; `None` while the request is in flight.
     retry_at: Option<Instant>,
 }
 
-/// What to do with a request whose attempt is due.
+/// Action to take for a request that is due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Next {
-    /// Send it there.
+    /// Send the request to this peer.
     Send(Peer),
-    /// Nobody knows the controller: wait.
+    /// No active controller is known yet.
     Wait,
-    /// Its time is up.
+    /// The request timed out.
     Expired,
 }
 
 impl Attempt {
-    /// A new request, to be tried at once.
+    /// Creates a request that is due immediately.
     pub(crate) fn new(now: Instant) -> Attempt {
         Attempt { created: now, retry_at: Some(now) }
     }
 
-    /// When to call [`Attempt::next`].
+    /// Returns the time at which to call [`Attempt::next`].
     pub(crate) fn due(&self) -> Option<Instant> {
         self.retry_at
     }
 
-    /// Where to send it now, if that is known. The caller sends.
+    /// Returns the destination of the request, if one is known. The caller does the sending.
     pub(crate) fn next(&mut self, now: Instant, net: &Net, give_up_after: Option<Nanos>) -> Next {
         if give_up_after.is_some_and(|limit| now.since(self.created) >= limit) {
             return Next::Expired;
@@ -59,12 +59,13 @@ impl Attempt {
         }
     }
 
-    /// It was not answered. The connections back off by themselves, so that trying at once does no harm.
+    /// Records that no response arrived. Retrying immediately is safe because connections have their own
+    /// backoff.
     pub(crate) fn failed(&mut self, now: Instant) {
         self.retry_at = Some(now);
     }
 
-    /// It was answered with NOT_CONTROLLER.
+    /// Records a NOT_CONTROLLER response.
     pub(crate) fn not_controller(&mut self, now: Instant) {
         self.retry_at = Some(now + NOT_CONTROLLER_BACKOFF);
     }

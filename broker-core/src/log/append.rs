@@ -1,4 +1,4 @@
-//! Appending: as a leader, with validation, offsets and stamps; as a follower, as the leader wrote it.
+//! Appends. A leader validates batches and assigns offsets and epochs; a follower writes them unchanged.
 
 use bytes::Bytes;
 use wire::batch::{BatchError, BatchHeader, Batches};
@@ -16,21 +16,19 @@ use crate::disk::Disk;
 use crate::event::BatchMarks;
 use crate::mutant::Mutant;
 
-/// On which terms a leader appends.
+/// Parameters of an append by the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AppendTerms {
-    /// The epoch in which it leads.
     pub leader_epoch: i32,
-    /// Who appends.
     pub origin: Origin,
-    /// What is known of the transaction that the batches belong to.
+    /// Verification status of the transaction that the batches belong to.
     pub verification: Verification,
-    /// Of markers: the version of transactions that the coordinator follows, which decides what is a late one.
+    /// For markers, the coordinator's transaction version, which determines when a marker counts as late.
     pub transaction_version: i8,
 }
 
 impl Log {
-    /// Appends as the partition's leader what needs no verification of its transaction.
+    /// Appends as the partition's leader, without transaction verification.
     pub fn append_as_leader(
         &mut self,
         now: Now,
@@ -47,8 +45,8 @@ impl Log {
 
     /// Appends as the partition's leader: validates, assigns offsets, stamps the leader epoch.
     ///
-    /// A client's records are exactly one batch of format 2 that begins at offset 0. What is left of a batch that is
-    /// not whole is no error, as in Kafka, but with nothing before it there is no batch.
+    /// A client's records must be exactly one batch of format 2 with base offset 0. As in Kafka, a trailing
+    /// partial batch is ignored, but it is an error if no complete batch precedes it.
     pub fn append_on_terms(
         &mut self,
         now: Now,
@@ -98,7 +96,7 @@ impl Log {
         self.write(now, disk, codecs, &pieces, &metas, log_append_time)
     }
 
-    /// Shows the whole batches to `take`, as long as it wants more.
+    /// Calls `visit` for each complete batch until it returns false.
     #[inline(always)]
     fn each_batch(
         &self,
@@ -117,7 +115,8 @@ impl Log {
         Ok(())
     }
 
-    /// Whether a batch continues what its producer sent before; the earlier append if it is the same batch of a client.
+    /// Checks a batch against its producer's state. Returns the earlier append if it is a duplicate of a
+    /// client's batch.
     #[inline]
     fn check_producer(
         &self,
@@ -141,7 +140,7 @@ impl Log {
     #[inline(never)]
     fn refused(
         &self,
-        refused: Refused,
+        error: Refused,
         batch: &ProducerBatch,
         terms: &AppendTerms,
         offset: i64,
@@ -149,7 +148,7 @@ impl Log {
         let ProducerBatch { id, epoch, first_sequence, .. } = batch;
         let log = self.name();
         let out_of_order = |message| AppendError::OutOfOrderSequence { message };
-        match refused {
+        match error {
             Refused::StaleEpoch { known } => {
                 let than = if batch.control && terms.transaction_version >= 2 { "<=" } else { "<" };
                 let version = terms.transaction_version;
@@ -190,7 +189,7 @@ impl Log {
         }
     }
 
-    /// A retry of what lies in the log already is answered as the first attempt was.
+    /// Returns the result of the original append for a duplicate batch.
     fn appended_before(&self, duplicate: Duplicate) -> AppendInfo {
         let log_append_time = match self.config.timestamp_type {
             TimestampType::LogAppendTime => duplicate.timestamp,
@@ -239,11 +238,12 @@ impl Log {
         self.check_size(header.size_in_bytes())
     }
 
-    /// What a leader appends at once fits into a segment.
+    /// Checks that a leader's append fits into one segment.
     ///
-    /// Kafka asks this of what a follower appends, too, which then gives the partition up. It can be too large only where
-    /// segments are smaller than a fetch (`internal.segment.bytes`): delete horizons make the markers of a cleaned segment
-    /// three bytes longer, and the segment larger than it may be. Here the follower takes it as its leader has it.
+    /// Kafka also applies this check to followers, which then mark the partition as failed. A follower's
+    /// append can only be too large if segments are smaller than a fetch (`internal.segment.bytes`): delete
+    /// horizons make each marker in a cleaned segment three bytes longer, which can push the segment over the
+    /// limit. Here the follower accepts the leader's data unchanged.
     fn check_fits(&self, metas: &[BatchMeta]) -> Result<(), AppendError> {
         let size: usize = metas.iter().map(|b| b.size as usize).sum();
         let limit = self.config.segment_bytes as usize;
@@ -261,8 +261,8 @@ impl Log {
         Ok(())
     }
 
-    /// Appends what a leader sent, offsets as they are. Batches of an epoch above `leader_epoch` are left out, with all
-    /// behind them (KAFKA-18723); an incomplete batch at the end is dropped.
+    /// Appends batches from the leader with their offsets unchanged. Stops at the first batch with an epoch
+    /// above `leader_epoch` (KAFKA-18723). A trailing partial batch is dropped.
     pub fn append_as_follower(
         &mut self,
         now: Now,
@@ -294,7 +294,7 @@ impl Log {
         self.write(now, disk, codecs, whole.pieces(), &metas, -1)
     }
 
-    /// Checks a batch that a leader sent, and that may begin at `next` or later.
+    /// Validates a batch from the leader. Its base offset must be at least `next`.
     #[inline(always)]
     fn check_copied(
         &self,
@@ -329,7 +329,7 @@ impl Log {
         AppendError::Corrupt { message }
     }
 
-    /// The framing is wrong: Kafka calls old formats invalid, the rest corrupt.
+    /// Converts a framing error. Kafka treats old formats as invalid records and everything else as corrupt.
     #[cold]
     #[inline(never)]
     fn unreadable(&self, error: BatchError) -> AppendError {
@@ -340,7 +340,8 @@ impl Log {
         }
     }
 
-    /// Writes batches that were checked: rolls if it must, learns their epochs, and flushes if `flush.messages` says so.
+    /// Writes validated batches. Rolls the segment if needed, records new leader epochs, and flushes
+    /// according to `flush.messages`.
     fn write(
         &mut self,
         now: Now,
@@ -351,7 +352,7 @@ impl Log {
         log_append_time: i64,
     ) -> Result<AppendInfo, AppendError> {
         match metas {
-            // Compiled for exactly one batch, this has no loops.
+            // Specialized for a single batch so that the compiler removes the loops.
             [one] => self.write_all(now, disk, codecs, pieces, core::slice::from_ref(one), log_append_time),
             _ => self.write_all(now, disk, codecs, pieces, metas, log_append_time),
         }
@@ -381,7 +382,7 @@ impl Log {
         let params = RollParams { now_ms: now.wall_ms, bytes, max_timestamp, last_offset: last.last_offset };
         let rolled = self.maybe_roll(now, disk, codecs, &params, first.base_offset)?;
         let config = &self.config;
-        let segment = self.segments.last_mut().expect("never empty");
+        let segment = self.segments.last_mut().expect("a log has at least one segment");
         let mut position = segment.size;
         segment.append(disk, config, now.wall_ms, pieces, metas).map_err(AppendError::Disk)?;
         for batch in metas {
@@ -417,7 +418,7 @@ impl Log {
         })
     }
 
-    /// A transaction that was aborted goes into the index of the segment that holds its marker.
+    /// Adds an aborted transaction to the index of the segment that contains its marker.
     #[inline(never)]
     pub(super) fn index_aborted(
         &mut self,
@@ -457,12 +458,12 @@ impl Log {
         first_offset: i64,
     ) -> Result<bool, AppendError> {
         let config = &self.config;
-        let active = self.segments.last_mut().expect("never empty");
+        let active = self.segments.last_mut().expect("a log has at least one segment");
         if !active.should_roll(disk, config, params).map_err(AppendError::Disk)? {
             return Ok(false);
         }
-        // A leader's compaction leaves gaps in what a follower appends. Segments join all the same, so that recovery can
-        // tell a segment that is missing; Kafka begins the segment behind the gap.
+        // Compaction on the leader leaves gaps in a follower's appends. Segments stay contiguous anyway, so
+        // that recovery can detect a missing segment. Kafka starts the new segment after the gap.
         let joins = params.last_offset - self.next_offset <= i64::from(i32::MAX);
         let base = if joins { self.next_offset } else { first_offset };
         self.roll(now, disk, codecs, base).map_err(|error| match error {
@@ -472,7 +473,7 @@ impl Log {
         Ok(true)
     }
 
-    /// Begins a new segment; the old ones are flushed, and the recovery point follows when they are durable.
+    /// Starts a new segment and flushes the old ones. The recovery point advances once they are durable.
     #[cold]
     #[inline(never)]
     pub(super) fn roll(
@@ -484,14 +485,14 @@ impl Log {
     ) -> Result<(), LogError> {
         let base = base.max(self.next_offset);
         if self.active().base == base {
-            // Empty, and full by its indexes alone: it begins anew.
-            assert_eq!(self.active().size, 0, "{}: a segment that holds records keeps its base", self.dir);
+            // The segment is empty and only its indexes are full, so reuse it.
+            assert_eq!(self.active().size, 0, "{}: rolled to the base offset of a non-empty segment", self.dir);
             let path = super::segment::path(&self.dir, base, "index");
             return self.active_mut().clear_indexes(disk).map_err(at(&path));
         }
         let path = super::segment::path(&self.dir, self.active().base, "timeindex");
         self.active_mut().become_inactive(disk).map_err(at(&path))?;
-        // What a crash may have left under that name is of no log that was opened.
+        // Remove files that a crash may have left under this name. They are not part of the open log.
         for ext in ["log", "index", "timeindex", "txnindex"] {
             super::remove_if_exists(disk, &super::segment::path(&self.dir, base, ext))?;
         }

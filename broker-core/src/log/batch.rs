@@ -1,4 +1,4 @@
-//! What the log keeps of a batch.
+//! Batch metadata that the log needs during an append.
 
 use smallvec::SmallVec;
 use wire::batch::BatchHeader;
@@ -6,7 +6,7 @@ use wire::batch::BatchHeader;
 use super::producer::ProducerBatch;
 use crate::event::BatchMark;
 
-/// What the log keeps of a batch that it appends or has just appended.
+/// Header fields of a batch that is being appended or was just appended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct BatchMeta {
     pub base_offset: i64,

@@ -1,7 +1,8 @@
-//! Kafka's small text files: checkpoints, `meta.properties`, `partition.metadata`, the mark of a clean shutdown.
+//! Kafka's small text files: checkpoints, `meta.properties`, `partition.metadata` and the clean-shutdown
+//! marker.
 //!
-//! Functions of bytes and text only; [`LogDir`](super::LogDir) and [`Log`](super::Log) read and write the files, whole,
-//! through `Disk::replace`.
+//! This module only parses and formats. [`LogDir`](super::LogDir) and [`Log`](super::Log) do the I/O, and
+//! write each file atomically with `Disk::replace`.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -11,33 +12,32 @@ use wire::sorted::SortedMap;
 
 use super::epoch_cache::EpochEntry;
 
-/// In each log's directory.
+/// Leader epoch checkpoint, one per partition directory.
 pub const LEADER_EPOCHS: &str = "leader-epoch-checkpoint";
-/// In each log's directory.
+/// Topic id file, one per partition directory.
 pub const PARTITION_METADATA: &str = "partition.metadata";
-/// In each log directory: all below is synced.
+/// Recovery points, below which logs are synced. One file per log directory.
 pub const RECOVERY_POINTS: &str = "recovery-point-offset-checkpoint";
-/// In each log directory: high watermarks.
+/// High watermarks, one file per log directory.
 pub const HIGH_WATERMARKS: &str = "replication-offset-checkpoint";
-/// In each log directory: log start offsets above the first segment's base.
+/// Log start offsets that are above the first segment's base offset. One file per log directory.
 pub const LOG_STARTS: &str = "log-start-offset-checkpoint";
-/// In each log directory: how far each log was cleaned.
+/// First dirty offset of each cleaned log, one file per log directory.
 pub const CLEANER_OFFSETS: &str = "cleaner-offset-checkpoint";
-/// In each log directory.
+/// Cluster, node and directory ids, one file per log directory.
 pub const META_PROPERTIES: &str = "meta.properties";
-/// In each log directory, after a clean stop.
+/// Marker written to each log directory on a clean shutdown.
 pub const CLEAN_SHUTDOWN: &str = ".kafka_cleanshutdown";
 
-/// Why a checkpoint is not what Kafka writes.
+/// Error in the format of a checkpoint file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CheckpointError {
-    /// It is not UTF-8.
     #[error("not UTF-8")]
     Encoding,
-    /// The first line is not the version 0.
+    /// The first line is not version 0.
     #[error("unrecognized version of the checkpoint")]
     Version,
-    /// An entry is not of its form, or their number differs from the second line.
+    /// An entry is malformed, or the number of entries differs from the count on the second line.
     #[error("malformed line in checkpoint")]
     Malformed,
 }
@@ -48,7 +48,7 @@ impl From<CheckpointError> for String {
     }
 }
 
-/// The lines behind version and count. An empty file has none.
+/// Returns the lines after the version and the count. An empty file has none.
 fn entries(bytes: &[u8]) -> Result<Vec<&str>, CheckpointError> {
     let text = core::str::from_utf8(bytes).map_err(|_| CheckpointError::Encoding)?;
     let mut lines = text.lines();
@@ -79,11 +79,11 @@ pub fn parse_epochs(bytes: &[u8]) -> Result<Vec<EpochEntry>, CheckpointError> {
     entries(bytes)?.into_iter().map(|line| parse(line).ok_or(CheckpointError::Malformed)).collect()
 }
 
-/// The text of `leader-epoch-checkpoint`.
+/// Formats `leader-epoch-checkpoint`.
 pub fn epochs_text(epochs: &[EpochEntry]) -> String {
     text(epochs.len(), |text| {
         for entry in epochs {
-            writeln!(text, "{} {}", entry.epoch, entry.start_offset).expect("writing to a string");
+            writeln!(text, "{} {}", entry.epoch, entry.start_offset).expect("writing to a String cannot fail");
         }
     })
 }
@@ -91,7 +91,7 @@ pub fn epochs_text(epochs: &[EpochEntry]) -> String {
 /// Offsets of partitions, by topic and partition.
 pub type Offsets = SortedMap<(String, i32), i64>;
 
-/// Parses one of the checkpoints of offsets.
+/// Parses an offset checkpoint file.
 pub fn parse_offsets(bytes: &[u8]) -> Result<Offsets, CheckpointError> {
     let parse = |line: &str| {
         let mut words = line.split_whitespace();
@@ -102,12 +102,13 @@ pub fn parse_offsets(bytes: &[u8]) -> Result<Offsets, CheckpointError> {
     entries(bytes)?.into_iter().map(|line| parse(line).ok_or(CheckpointError::Malformed)).collect()
 }
 
-/// The text of one of the checkpoints of offsets.
+/// Formats an offset checkpoint file.
 pub fn offsets_text<'a>(offsets: impl Iterator<Item = (&'a str, i32, i64)>) -> String {
     let mut lines = String::new();
     let mut count = 0;
     for (topic, partition, offset) in offsets {
-        // Written every few seconds for every partition: with `write!`, that was much of what an idle broker does.
+        // This runs every few seconds for every partition. With `write!` it was much of an idle broker's CPU
+        // time.
         lines.extend([
             topic,
             " ",
@@ -134,17 +135,18 @@ pub fn parse_partition_metadata(bytes: &[u8]) -> Result<Uuid, CheckpointError> {
     id.and_then(Uuid::parse).filter(|id| !id.is_zero()).ok_or(CheckpointError::Malformed)
 }
 
-/// The text of `partition.metadata`.
+/// Formats `partition.metadata`.
 pub fn partition_metadata_text(topic_id: Uuid) -> String {
     alloc::format!("version: 0\ntopic_id: {topic_id}")
 }
 
-/// The text of `.kafka_cleanshutdown`; -1 where no broker epoch is known (a controller).
+/// Formats `.kafka_cleanshutdown`. `broker_epoch` is -1 if unknown, as on a controller.
 pub fn clean_shutdown_text(broker_epoch: i64) -> String {
     alloc::format!("{{\"version\":0,\"brokerEpoch\":{broker_epoch}}}")
 }
 
-/// The broker epoch in `.kafka_cleanshutdown`. The file of 3.x is empty: the stop was clean, the epoch is unknown.
+/// Parses the broker epoch from `.kafka_cleanshutdown`. In 3.x the file is empty: the shutdown was clean, but
+/// the epoch is unknown.
 pub fn parse_clean_shutdown(bytes: &[u8]) -> Option<i64> {
     let text = core::str::from_utf8(bytes).ok()?;
     let (_, after) = text.split_once("\"brokerEpoch\"")?;
@@ -153,7 +155,7 @@ pub fn parse_clean_shutdown(bytes: &[u8]) -> Option<i64> {
     value[..end].parse().ok()
 }
 
-/// The text of `meta.properties` (version 1).
+/// Formats `meta.properties` (version 1).
 pub fn meta_properties_text(cluster_id: &str, node_id: i32, directory_id: Uuid) -> String {
     alloc::format!(
         "#\nnode.id={node_id}\ndirectory.id={directory_id}\nversion=1\ncluster.id={}\n",

@@ -7,7 +7,7 @@ use crate::mutant::Mutants;
 /// `message.timestamp.type`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub enum TimestampType {
-    /// Timestamps are the producer's.
+    /// Records keep the producer's timestamps.
     #[default]
     CreateTime,
     /// The broker stamps batches with its wall clock.
@@ -17,10 +17,10 @@ pub enum TimestampType {
 /// `compression.type`, with its level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub enum TargetCompression {
-    /// `producer`: batches stay as they came.
+    /// `producer`: batches keep their original compression.
     #[default]
     Producer,
-    /// Batches that are compressed otherwise are rewritten.
+    /// Batches with a different codec are recompressed.
     Fixed {
         /// The codec; `uncompressed` is [`Compression::None`].
         codec: Compression,
@@ -34,9 +34,10 @@ pub enum TargetCompression {
 pub struct LogConfig {
     /// `segment.bytes`.
     pub segment_bytes: u32,
-    /// `segment.ms`; of a compacted topic at most `max.compaction.lag.ms`, since only closed segments are cleaned.
+    /// `segment.ms`. For a compacted topic it is capped at `max.compaction.lag.ms`, since only closed
+    /// segments are cleaned.
     pub segment_ms: i64,
-    /// `segment.jitter.ms`, at most `segment.ms`: each segment rolls by an amount below it sooner.
+    /// `segment.jitter.ms`, at most `segment.ms`. Each segment rolls early by a random amount below this.
     pub segment_jitter_ms: i64,
     /// `segment.index.bytes`.
     pub segment_index_bytes: u32,
@@ -74,7 +75,7 @@ pub struct LogConfig {
     pub flush_ms: i64,
     /// `file.delete.delay.ms`.
     pub file_delete_delay_ms: i64,
-    /// Bugs that are switched on in this node.
+    /// Mutants enabled on this node.
     pub mutants: Mutants,
 }
 

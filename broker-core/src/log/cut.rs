@@ -1,7 +1,7 @@
-//! Cutting a log: its tail where it diverges from a leader, its head by retention.
+//! Truncation of a log's tail where it diverges from the leader, and deletion of old segments by retention.
 //!
-//! Files of segments that go are renamed to `.deleted` at once and removed after `file.delete.delay.ms`, since reads
-//! of the real world may still be under way.
+//! Files of deleted segments are renamed to `.deleted` immediately and removed after `file.delete.delay.ms`,
+//! because on a real disk reads may still be in progress.
 
 use alloc::vec::Vec;
 use smallvec::SmallVec;
@@ -13,10 +13,10 @@ use super::segment::{Segment, at, path};
 use super::{Deletion, Log, LogError, ReadError, Truncated};
 use crate::disk::{Disk, DiskError};
 
-/// Why segments were deleted, in Kafka's words.
+/// Reason for deleting segments. Displayed in Kafka's wording.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DeleteReason {
-    /// They lie below the log start offset.
+    /// The segments are below the log start offset.
     #[error("log start offset {0} breach")]
     LogStartOffset(i64),
     /// `retention.ms`.
@@ -30,17 +30,16 @@ pub enum DeleteReason {
 /// Segments that were deleted for one reason.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Deleted {
-    /// How many.
     pub count: usize,
-    /// Why.
     pub why: DeleteReason,
 }
 
 impl Log {
-    /// Cuts everything from `offset` on, because a leader says that it is not what was agreed upon.
+    /// Removes all records from `offset` on, where the log diverges from the leader's.
     ///
-    /// Leader epochs that begin at the end or later go even when there is nothing to cut: they may be of a leadership
-    /// that wrote nothing. The recovery point goes down with the log: its checkpoint must be written anew.
+    /// Leader epochs that start at or after the new end are removed even if no records are, since a leader
+    /// may have written nothing in its epoch. The recovery point is lowered too, so the caller must rewrite
+    /// its checkpoint.
     pub fn truncate_to(
         &mut self,
         now: Now,
@@ -48,7 +47,7 @@ impl Log {
         codecs: &dyn Codecs,
         offset: i64,
     ) -> Result<Truncated, LogError> {
-        assert!(offset >= 0, "{}: truncation to {offset}", self.dir);
+        assert!(offset >= 0, "{}: truncation to negative offset {offset}", self.dir);
         let from = self.next_offset;
         let below_high_watermark = offset < self.high_watermark;
         if offset >= from {
@@ -81,14 +80,14 @@ impl Log {
         Ok(Truncated { from, to: offset, below_high_watermark })
     }
 
-    /// Drops everything and goes on at `offset`.
+    /// Deletes all records and restarts the log at `offset`.
     pub fn truncate_fully_and_start_at(
         &mut self,
         now: Now,
         disk: &mut dyn Disk,
         offset: i64,
     ) -> Result<(), LogError> {
-        assert!(offset >= 0, "{}: start at {offset}", self.dir);
+        assert!(offset >= 0, "{}: restart at negative offset {offset}", self.dir);
         self.end_cleaning(disk)?;
         self.cleaned_to = self.cleaned_to.map(|to| to.min(offset));
         self.remove_snapshots_above(disk, -1)?;
@@ -109,8 +108,9 @@ impl Log {
         Ok(())
     }
 
-    /// Raises the log start offset (DeleteRecords, the leader's, a snapshot) up to the high watermark; whether it
-    /// changed. Segments below it go with the next [`Log::delete_old_segments`].
+    /// Raises the log start offset (for DeleteRecords, the leader's start offset or a snapshot), at most to
+    /// the high watermark. Returns true if it changed. The next [`Log::delete_old_segments`] deletes the
+    /// segments below it.
     pub fn increment_log_start_offset(&mut self, disk: &mut dyn Disk, offset: i64) -> bool {
         let offset = offset.min(self.high_watermark);
         if offset <= self.log_start_offset {
@@ -124,8 +124,9 @@ impl Log {
         true
     }
 
-    /// Deletes whole segments: those below the log start offset, and with `cleanup.policy` `delete` by
-    /// `retention.bytes` and `retention.ms`. Never what lies at or above the high watermark. What went, and why.
+    /// Deletes segments below the log start offset and, if `cleanup.policy` includes `delete`, segments
+    /// beyond `retention.bytes` or `retention.ms`. Never deletes records at or above the high watermark.
+    /// Returns the number of deleted segments for each reason.
     pub fn delete_old_segments(
         &mut self,
         now: Now,
@@ -167,7 +168,8 @@ impl Log {
         Ok(deleted)
     }
 
-    /// Deletes segments from the oldest on while the predicate holds, and raises the log start offset to what is left.
+    /// Deletes the oldest segments while `predicate` holds, and raises the log start offset to the first
+    /// remaining segment.
     fn delete_while(
         &mut self,
         now: Now,
@@ -210,7 +212,7 @@ impl Log {
         self.retire(now, disk, &gone)
     }
 
-    /// Closes segments that are no longer the log's and renames their files to `.deleted`.
+    /// Closes segments that were removed from the log and renames their files to `.deleted`.
     pub(super) fn retire(&mut self, now: Now, disk: &mut dyn Disk, gone: &[Segment]) -> Result<(), LogError> {
         let mut paths = Vec::new();
         for segment in gone {
@@ -225,7 +227,7 @@ impl Log {
                 }
             }
         }
-        // The recovery point shall not pass this place before the old names are gone for good.
+        // The recovery point must not advance past these segments until their removal is durable.
         self.flusher.names_dirty = true;
         if !paths.is_empty() {
             let delay = u64::try_from(self.config.file_delete_delay_ms).unwrap_or(0);
@@ -234,7 +236,7 @@ impl Log {
         Ok(())
     }
 
-    /// Producer state snapshots speak of what was before an offset that the log no longer reaches.
+    /// Removes producer snapshots above `offset`, which cover records that the log no longer contains.
     pub(super) fn remove_snapshots_above(
         &mut self,
         disk: &mut dyn Disk,

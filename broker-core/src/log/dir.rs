@@ -1,8 +1,9 @@
-//! A log directory: what lies in it, and the files that speak of all its logs.
+//! A log directory: its partition directories and its checkpoint files.
 //!
-//! [`LogDir::open`] is where a start begins, as in Kafka's `LogManager`: it reads the checkpoints and takes the mark of
-//! a clean shutdown away, so that a crash while loading is not mistaken for one. A checkpoint that is missing or
-//! damaged counts as empty: then more is recovered than had to be. (Kafka takes the directory offline for a damaged one.)
+//! Startup begins with [`LogDir::open`], as in Kafka's `LogManager`. It reads the checkpoints and removes the
+//! clean-shutdown marker, so that a crash during loading is not mistaken for a clean shutdown. A missing or
+//! corrupt checkpoint is treated as empty, which only causes more recovery than necessary. (Kafka takes the
+//! directory offline for a corrupt one.)
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -15,10 +16,10 @@ use super::{Compaction, LoadState, LogError, checkpoint, remove_if_exists};
 use crate::disk::{Disk, DiskError, Ticket};
 use crate::mutant::{Mutant, Mutants};
 
-/// The longest name of a directory that file systems accept.
+/// Maximum length of a directory name on common file systems.
 const MAX_NAME_BYTES: usize = 255;
 
-/// What a directory of a log directory is.
+/// Kind of a partition directory, given by the suffix of its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PartitionDirKind {
     /// `TOPIC-PARTITION`.
@@ -27,38 +28,34 @@ pub enum PartitionDirKind {
     Deleted,
     /// `TOPIC-PARTITION.UUID-future`: being filled from another log directory.
     Future,
-    /// `TOPIC-PARTITION.UUID-stray`: no longer of this broker.
+    /// `TOPIC-PARTITION.UUID-stray`: no longer assigned to this broker.
     Stray,
 }
 
 /// One partition's directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionDir {
-    /// Its path: `data/purchases-0`.
+    /// For example `data/purchases-0`.
     pub path: String,
-    /// The topic's name.
     pub topic: String,
-    /// The partition's number.
     pub partition: i32,
-    /// The topic's id from `partition.metadata`, if that is there.
+    /// Topic id from `partition.metadata`, if that file exists.
     pub topic_id: Option<Uuid>,
-    /// What it is.
     pub kind: PartitionDirKind,
 }
 
-/// A log directory as it was found, and the writer of its checkpoints.
+/// State of a log directory at startup. Also writes the directory's checkpoints.
 #[derive(Clone, Debug, Default)]
 pub struct LogDir {
-    /// Its path.
     pub path: String,
-    /// From `meta.properties`; empty if that is not there.
+    /// Contents of `meta.properties`; empty if the file is missing.
     pub meta: SortedMap<String, String>,
-    /// Whether the mark of a clean shutdown was there. [`LogDir::open`] removes it.
+    /// True if the clean-shutdown marker existed. [`LogDir::open`] removes it.
     pub clean: bool,
-    /// The broker epoch in that mark.
+    /// Broker epoch in the clean-shutdown marker.
     pub clean_broker_epoch: Option<i64>,
-    /// The sync that makes the removal of that mark durable. Until it has come back, a power loss may bring the mark
-    /// back, and with it trust in what was never synced.
+    /// Sync that makes the marker's removal durable. Until it completes, a power loss may restore the marker,
+    /// and unsynced data would then be trusted.
     pub mark_removed: Option<Ticket>,
     recovery_points: checkpoint::Offsets,
     high_watermarks: checkpoint::Offsets,
@@ -68,7 +65,7 @@ pub struct LogDir {
     damaged: Vec<(&'static str, checkpoint::CheckpointError)>,
 }
 
-/// The topic and partition in a directory's name.
+/// Parses the topic, partition and kind from a directory name.
 fn parse_name(name: &str) -> Option<(&str, i32, PartitionDirKind)> {
     let suffixes = [
         ("-delete", PartitionDirKind::Deleted),
@@ -109,7 +106,7 @@ pub(crate) fn stray_name(topic: &str, partition: i32, unique: Uuid) -> String {
 fn capped_name(topic: &str, partition: &str, unique: Uuid, kind: &str) -> String {
     let hex: String = unique.0.iter().map(|byte| alloc::format!("{byte:02x}")).collect();
     let suffix = alloc::format!("-{partition}.{hex}-{kind}");
-    // A directory that was found on the disk may have any name, also one that is not ASCII.
+    // A directory found on disk may have any name, including a non-ASCII one.
     let room = MAX_NAME_BYTES.saturating_sub(suffix.len());
     let prefix = (0..=room).rev().find_map(|end| topic.get(..end)).unwrap_or_default();
     alloc::format!("{prefix}{suffix}")
@@ -122,17 +119,17 @@ fn read_meta(path: &str, disk: &mut dyn Disk) -> Result<SortedMap<String, String
 }
 
 impl LogDir {
-    /// Reads whose directory it is, and changes nothing.
+    /// Reads only `meta.properties`, without modifying the directory.
     pub fn look(path: &str, disk: &mut dyn Disk) -> Result<LogDir, LogError> {
         Ok(LogDir { path: path.to_string(), meta: read_meta(path, disk)?, ..LogDir::default() })
     }
 
-    /// Reads a log directory, making it when it is missing, and takes its mark of a clean shutdown away.
+    /// Reads a log directory, creating it if needed, and removes its clean-shutdown marker.
     pub fn open(path: &str, disk: &mut dyn Disk) -> Result<LogDir, LogError> {
         LogDir::open_with(path, disk, Mutants::NONE)
     }
 
-    /// [`LogDir::open`] in a node with bugs.
+    /// Like [`LogDir::open`], with mutants enabled.
     pub fn open_with(path: &str, disk: &mut dyn Disk, mutants: Mutants) -> Result<LogDir, LogError> {
         disk.mkdir(path).map_err(at(path))?;
         let file = |name: &str| alloc::format!("{path}/{name}");
@@ -166,15 +163,15 @@ impl LogDir {
         })
     }
 
-    /// The names in it that partitions' directories have, sorted; `__cluster_metadata-0` is not among them.
+    /// Returns the sorted names of partition directories, excluding `__cluster_metadata-0`.
     pub fn names(&self, disk: &mut dyn Disk) -> Result<Vec<String>, LogError> {
         let mut names = disk.list(&self.path).map_err(at(&self.path))?;
         names.retain(|name| parse_name(name).is_some_and(|(topic, ..)| topic != "__cluster_metadata"));
         Ok(names)
     }
 
-    /// The partitions of these names. As in Kafka, it is an error if a directory cannot be read, or if a log that may be
-    /// used has a damaged `partition.metadata`.
+    /// Reads the named partition directories. As in Kafka, it is an error if a directory is unreadable, or if
+    /// a log that may still be used has a corrupt `partition.metadata`.
     pub fn partitions(&self, names: &[String], disk: &mut dyn Disk) -> Result<Vec<PartitionDir>, LogError> {
         let mut found = Vec::new();
         for name in names {
@@ -182,7 +179,7 @@ impl LogDir {
             let path = alloc::format!("{}/{name}", self.path);
             match disk.list(&path) {
                 Ok(_) => {}
-                // A file may have such a name too.
+                // The name may belong to a regular file.
                 Err(DiskError::NotFound) => continue,
                 Err(error) => return Err(at(&path)(error)),
             }
@@ -199,7 +196,7 @@ impl LogDir {
         Ok(found)
     }
 
-    /// What the checkpoints say of a partition.
+    /// Returns the checkpointed offsets of a partition.
     pub fn load_state(&self, topic: &str, partition: i32) -> LoadState {
         let key = (topic.to_string(), partition);
         let from = |offsets: &checkpoint::Offsets| offsets.get(&key).copied().unwrap_or(0).max(0);
@@ -211,14 +208,15 @@ impl LogDir {
         }
     }
 
-    /// The first offset of a partition that no cleaning has seen, from `cleaner-offset-checkpoint`.
+    /// Returns a partition's first dirty offset from `cleaner-offset-checkpoint`.
     pub fn cleaner_offset(&self, topic: &str, partition: i32) -> Option<i64> {
         self.cleaner_offsets.get(&(topic.to_string(), partition)).copied()
     }
 
-    /// What the checkpoints say about gaps in a partition's log.
+    /// Returns which gaps in a partition's log are acceptable, according to the checkpoints.
     pub(crate) fn compaction(&self, topic: &str, partition: i32) -> Compaction {
-        // Without its recovery point the whole log is read again, and a gap may lie in what was synced long ago.
+        // Without a recovery point the entire log is recovered, including long-synced segments that may
+        // contain gaps.
         let up_to = match self.damaged.iter().any(|(name, _)| *name == checkpoint::RECOVERY_POINTS) {
             true => i64::MAX,
             false => self.cleaner_offset(topic, partition).unwrap_or(0),
@@ -226,7 +224,7 @@ impl LogDir {
         Compaction { possible: false, up_to }
     }
 
-    /// A warning for each checkpoint that could not be parsed.
+    /// Returns a warning for each checkpoint that could not be parsed.
     pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
         self.damaged
             .iter()
@@ -257,7 +255,7 @@ impl LogDir {
         directory_id: Uuid,
     ) -> Ticket {
         let text = checkpoint::meta_properties_text(cluster_id, node_id, directory_id);
-        self.meta = wire::properties::load(text.as_bytes()).expect("own text");
+        self.meta = wire::properties::load(text.as_bytes()).expect("generated meta.properties is valid");
         self.write(disk, checkpoint::META_PROPERTIES, text)
     }
 
@@ -279,7 +277,7 @@ impl LogDir {
         self.write(disk, checkpoint::HIGH_WATERMARKS, checkpoint::offsets_text(entries))
     }
 
-    /// Writes `log-start-offset-checkpoint`: only logs that start above [`Log::first_segment_base`] belong into it.
+    /// Writes `log-start-offset-checkpoint`. Pass only logs that start above [`Log::first_segment_base`].
     ///
     /// [`Log::first_segment_base`]: super::Log::first_segment_base
     pub fn write_log_starts<'a>(
@@ -299,8 +297,8 @@ impl LogDir {
         self.write(disk, checkpoint::CLEANER_OFFSETS, checkpoint::offsets_text(entries))
     }
 
-    /// Marks the directory clean: only after every log in it was closed and its tickets have come back, and the
-    /// checkpoints too.
+    /// Writes the clean-shutdown marker. Call this only after all logs in the directory are closed and their
+    /// syncs and checkpoints have completed.
     pub fn mark_clean(&self, disk: &mut dyn Disk, broker_epoch: i64) -> Ticket {
         self.write(disk, checkpoint::CLEAN_SHUTDOWN, checkpoint::clean_shutdown_text(broker_epoch))
     }

@@ -1,18 +1,16 @@
-//! Leader epochs and where each began (KIP-101, KIP-279): Kafka's `LeaderEpochFileCache`.
+//! Leader epochs and their start offsets (KIP-101, KIP-279): Kafka's `LeaderEpochFileCache`.
 //!
-//! Epochs and start offsets both ascend strictly. The cache answers where an epoch ended, which is what followers,
-//! voters and consumers compare to find the point up to which two logs agree.
+//! Epochs and start offsets are both strictly increasing. The cache provides the end offset of an epoch,
+//! which followers, voters and consumers compare to find the point where two logs diverge.
 
 use alloc::vec::Vec;
 
 use super::EpochEnd;
 
-/// An epoch and the offset of the first record that may bear it.
+/// A leader epoch and the offset at which it starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct EpochEntry {
-    /// The leader epoch.
     pub epoch: i32,
-    /// Where it began.
     pub start_offset: i64,
 }
 
@@ -23,7 +21,7 @@ pub struct EpochCache {
 }
 
 impl EpochCache {
-    /// From the entries of a checkpoint, assigned in their order.
+    /// Builds a cache by assigning the entries of a checkpoint in order.
     pub fn from_entries(entries: impl IntoIterator<Item = EpochEntry>) -> EpochCache {
         let mut cache = EpochCache::default();
         for entry in entries {
@@ -37,14 +35,13 @@ impl EpochCache {
         &self.entries
     }
 
-    /// The latest epoch.
     pub fn latest(&self) -> Option<EpochEntry> {
         self.entries.last().copied()
     }
 
-    /// Begins `epoch` at `start_offset`; entries that contradict it go. Whether anything changed.
+    /// Starts `epoch` at `start_offset` and removes conflicting entries. Returns true if the cache changed.
     pub fn assign(&mut self, epoch: i32, start_offset: i64) -> bool {
-        assert!(epoch >= 0 && start_offset >= 0, "epoch {epoch} at {start_offset}");
+        assert!(epoch >= 0 && start_offset >= 0, "negative epoch {epoch} or start offset {start_offset}");
         if self.latest().is_some_and(|last| last.epoch == epoch && start_offset >= last.start_offset) {
             return false;
         }
@@ -56,12 +53,12 @@ impl EpochCache {
         true
     }
 
-    /// A batch of `epoch` lies at `base_offset`, and no epoch may say otherwise: makes the cache agree with what was
-    /// found on the medium. Batches are given in their order. Whether anything changed.
+    /// Reconciles the cache with a batch of `epoch` found on disk at `base_offset`. Batches must be passed in
+    /// order. Returns true if the cache changed.
     ///
-    /// Why entries may be wrong: a follower cuts its log, learns a new epoch at that offset and writes the checkpoint;
-    /// the power fails before the shorter log file is synced. Then the records that were cut are back, under an epoch
-    /// that is not theirs, and their divergence would never be found.
+    /// Entries can be wrong after this sequence: a follower truncates its log, assigns a new epoch at that
+    /// offset and writes the checkpoint, and power fails before the truncation is synced. The truncated
+    /// records then reappear under the wrong epoch, and their divergence would never be detected.
     pub fn observe(&mut self, epoch: i32, base_offset: i64) -> bool {
         if epoch < 0 || self.epoch_for_offset(base_offset) == Some(epoch) {
             return false;
@@ -75,7 +72,7 @@ impl EpochCache {
         true
     }
 
-    /// The log was cut at `end_offset`: forgets what begins there or later. Whether anything changed.
+    /// Removes epochs that start at or after `end_offset`. Returns true if the cache changed.
     pub fn truncate_from_end(&mut self, end_offset: i64) -> bool {
         let keep = self.entries.partition_point(|entry| entry.start_offset < end_offset);
         let changed = keep < self.entries.len();
@@ -83,8 +80,8 @@ impl EpochCache {
         changed
     }
 
-    /// The log starts at `start_offset`: the epoch at that offset begins there, older ones are forgotten. Whether
-    /// anything was dropped or moved.
+    /// Moves the start of the epoch at `start_offset` to that offset and removes older epochs. Returns true
+    /// if the cache changed.
     pub fn truncate_from_start(&mut self, start_offset: i64) -> bool {
         let gone = self.entries.partition_point(|entry| entry.start_offset <= start_offset);
         let Some(last_gone) = gone.checked_sub(1) else { return false };
@@ -97,12 +94,11 @@ impl EpochCache {
         true
     }
 
-    /// Forgets everything.
     pub fn clear(&mut self) {
         self.entries.clear();
     }
 
-    /// The largest epoch that is not above `epoch`, and where it ended, given the log end offset.
+    /// Returns the largest epoch that is not above `epoch`, and its end offset.
     #[inline]
     pub fn end_offset_for(&self, epoch: i32, log_end_offset: i64) -> EpochEnd {
         let undefined = EpochEnd { epoch: -1, offset: -1 };
@@ -121,13 +117,14 @@ impl EpochCache {
         let higher = self.entries.partition_point(|entry| entry.epoch <= epoch);
         let offset = self.entries[higher].start_offset;
         match higher.checked_sub(1) {
-            // All of that epoch was deleted: whoever asks goes on at the start of what is left.
+            // The requested epoch precedes all entries, so the caller continues at the start of the earliest
+            // one.
             None => EpochEnd { epoch, offset },
             Some(floor) => EpochEnd { epoch: self.entries[floor].epoch, offset },
         }
     }
 
-    /// The epoch of the record at `offset`, if the log reaches there.
+    /// Returns the epoch of the record at `offset`, or `None` if the offset precedes all entries.
     pub fn epoch_for_offset(&self, offset: i64) -> Option<i32> {
         let after = self.entries.partition_point(|entry| entry.start_offset <= offset);
         Some(self.entries[after.checked_sub(1)?].epoch)
@@ -137,7 +134,7 @@ impl EpochCache {
         let ascending = |pair: &[EpochEntry]| {
             pair[0].epoch < pair[1].epoch && pair[0].start_offset < pair[1].start_offset
         };
-        assert!(self.entries.windows(2).all(ascending), "epochs ascend: {:?}", self.entries);
+        assert!(self.entries.windows(2).all(ascending), "epoch entries are not strictly increasing: {:?}", self.entries);
     }
 }
 
@@ -163,7 +160,7 @@ mod tests {
             (6, 30, vec![(0, 0), (2, 10), (5, 20), (6, 30)], true),
             (5, 25, vec![(0, 0), (2, 10), (5, 20)], false),
             (5, 15, vec![(0, 0), (2, 10), (5, 15)], true),
-            // Nothing was written in epoch 5.
+            // Epoch 5 has no records.
             (6, 20, vec![(0, 0), (2, 10), (6, 20)], true),
             (6, 10, vec![(0, 0), (6, 10)], true),
             (3, 30, vec![(0, 0), (2, 10), (3, 30)], true),
@@ -183,7 +180,7 @@ mod tests {
             (2, 15, vec![(0, 0), (2, 10), (5, 20)]),
             (5, 20, vec![(0, 0), (2, 10), (5, 20)]),
             (6, 25, vec![(0, 0), (2, 10), (5, 20), (6, 25)]),
-            // The records of epoch 2 were cut in vain.
+            // The truncation of epoch 2's records was not durable.
             (2, 20, vec![(0, 0), (2, 10)]),
             (0, 10, vec![(0, 0)]),
             (3, 20, vec![(0, 0), (2, 10), (3, 20)]),

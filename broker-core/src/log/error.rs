@@ -1,4 +1,4 @@
-//! What can go wrong with a log: one enum per operation.
+//! Errors of log operations, one enum per operation.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -7,65 +7,57 @@ use wire::error::ErrorCode;
 
 use crate::disk::DiskError;
 
-/// Why opening, cutting or closing a log failed. The log directory goes offline.
+/// Failure to open, truncate or close a log. It takes the log directory offline.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LogError {
     /// A file could not be read or written.
     #[error("{path}: {error}")]
     Disk {
-        /// The file or directory.
         path: String,
-        /// The reason.
         error: DiskError,
     },
-    /// A file is there and is not what it should be.
+    /// A file exists but has invalid content.
     #[error("{path}: {why}")]
     Malformed {
-        /// The file.
         path: String,
-        /// In words.
         why: String,
     },
 }
 
-/// Which record of a request was refused, and why: `RecordErrors` of a produce response.
+/// A rejected record and the reason: `RecordErrors` of a produce response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecordError {
     /// The record's index in its batch.
     pub batch_index: i32,
-    /// In Kafka's words.
+    /// Kafka's error message.
     pub message: String,
 }
 
-/// Why records were not appended. Nothing was written, unless it is [`AppendError::Disk`].
+/// Error of an append. Nothing was written, except possibly for [`AppendError::Disk`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AppendError {
     /// INVALID_RECORD.
     #[error("{message}")]
     InvalidRecord {
-        /// In Kafka's words.
         message: String,
-        /// The records at fault, when it is about single ones.
+        /// The rejected records, if the error concerns individual records.
         record_errors: Vec<RecordError>,
     },
     /// INVALID_TIMESTAMP: a record is too old or too far in the future.
     #[error("{message}")]
     InvalidTimestamp {
-        /// In Kafka's words.
         message: String,
-        /// The records at fault.
+        /// The rejected records.
         record_errors: Vec<RecordError>,
     },
     /// CORRUPT_MESSAGE: the CRC or the framing is wrong.
     #[error("{message}")]
     Corrupt {
-        /// In Kafka's words.
         message: String,
     },
     /// UNSUPPORTED_COMPRESSION_TYPE: this build lacks the codec.
     #[error("{message}")]
     UnsupportedCompression {
-        /// In words.
         message: String,
     },
     /// MESSAGE_TOO_LARGE: a batch exceeds `max.message.bytes`.
@@ -73,19 +65,18 @@ pub enum AppendError {
         "The record batch size in the append to {log} is {size} bytes which exceeds the maximum configured value of {limit}."
     )]
     MessageTooLarge {
-        /// The partition.
+        /// Name of the partition.
         log: String,
-        /// The batch's size.
         size: usize,
         /// `max.message.bytes`.
         limit: usize,
     },
-    /// RECORD_LIST_TOO_LARGE: more than a segment can hold.
+    /// RECORD_LIST_TOO_LARGE: the append is larger than a segment.
     #[error(
         "The record batch size in the append to {log} is {size} bytes which exceeds the maximum configured segment size of {limit}."
     )]
     RecordListTooLarge {
-        /// The partition.
+        /// Name of the partition.
         log: String,
         /// The size of all batches.
         size: usize,
@@ -95,35 +86,30 @@ pub enum AppendError {
     /// OUT_OF_ORDER_SEQUENCE_NUMBER: a producer's batch does not continue its last one.
     #[error("{message}")]
     OutOfOrderSequence {
-        /// In Kafka's words.
         message: String,
     },
-    /// INVALID_PRODUCER_EPOCH: a producer of the same id with a later epoch has taken over.
+    /// INVALID_PRODUCER_EPOCH: the producer was fenced by a newer epoch.
     #[error("{message}")]
     InvalidProducerEpoch {
-        /// In Kafka's words.
         message: String,
     },
-    /// INVALID_TXN_STATE: a batch belongs to no transaction that the coordinator knows, or to none while one is open.
+    /// INVALID_TXN_STATE: the batch's transaction is not known to the coordinator, or the batch is
+    /// non-transactional while its producer has an open transaction.
     #[error("{message}")]
     InvalidTxnState {
-        /// In Kafka's words.
         message: String,
     },
-    /// TRANSACTION_COORDINATOR_FENCED: a marker of a coordinator whose partition has another leader since.
+    /// TRANSACTION_COORDINATOR_FENCED: the marker has a stale coordinator epoch.
     #[error("{message}")]
     CoordinatorFenced {
-        /// In Kafka's words.
         message: String,
     },
-    /// A follower was given what does not continue its log.
+    /// A follower received offsets that do not continue its log.
     #[error("offsets in the append to {log} begin at {first_offset}, the log end offset is {log_end_offset}")]
     UnexpectedOffset {
-        /// The partition.
+        /// Name of the partition.
         log: String,
-        /// The first offset given.
         first_offset: i64,
-        /// The log end offset.
         log_end_offset: i64,
     },
     /// KAFKA_STORAGE_ERROR: the disk failed; the log directory goes offline.
@@ -132,7 +118,8 @@ pub enum AppendError {
 }
 
 impl AppendError {
-    /// The answer to a producer. A follower's [`AppendError::UnexpectedOffset`] never leaves the node.
+    /// Returns the error code for the produce response. A follower's [`AppendError::UnexpectedOffset`] never
+    /// leaves the node.
     pub fn code(&self) -> ErrorCode {
         match self {
             AppendError::InvalidRecord { .. } => ErrorCode::INVALID_RECORD,
@@ -150,7 +137,7 @@ impl AppendError {
         }
     }
 
-    /// The records at fault, for the `RecordErrors` of the answer.
+    /// Returns the rejected records, for `RecordErrors` in the response.
     pub fn record_errors(&self) -> &[RecordError] {
         match self {
             AppendError::InvalidRecord { record_errors, .. }
@@ -160,34 +147,30 @@ impl AppendError {
     }
 }
 
-/// Why nothing was read.
+/// Error of a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
     /// OFFSET_OUT_OF_RANGE.
     #[error("offset {offset} is outside of the log from {log_start_offset} to {log_end_offset}")]
     OffsetOutOfRange {
-        /// The offset that was asked for.
         offset: i64,
-        /// Where the log starts.
         log_start_offset: i64,
-        /// Where it ends.
         log_end_offset: i64,
     },
     /// KAFKA_STORAGE_ERROR: the disk failed; the log directory goes offline.
     #[error("{0}")]
     Disk(DiskError),
-    /// CORRUPT_MESSAGE: what lies in the file is no batch.
+    /// CORRUPT_MESSAGE: the file does not contain a valid batch at this position.
     #[error("no valid record batch at position {position} of segment {segment_base}")]
     Corrupt {
-        /// The segment's base offset.
         segment_base: i64,
-        /// Where.
+        /// Byte position in the segment.
         position: u32,
     },
 }
 
 impl ReadError {
-    /// The answer to a fetch.
+    /// Returns the error code for the fetch response.
     pub fn code(&self) -> ErrorCode {
         match self {
             ReadError::OffsetOutOfRange { .. } => ErrorCode::OFFSET_OUT_OF_RANGE,

@@ -1,4 +1,4 @@
-//! Which syncs are under way, and how far the log is durable when they have come back.
+//! Tracks a log's pending syncs and advances its recovery point as they complete.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -8,34 +8,34 @@ use wire::drive::{Instant, Now};
 use super::{Log, Synced};
 use crate::disk::{Disk, DiskError, Ticket};
 
-/// One flush: when its tickets and those of all flushes before it are back, the log is durable up to `up_to`.
+/// One flush. Once its syncs and those of all earlier flushes have completed, the log is durable up to
+/// `up_to`.
 #[derive(Clone, Debug)]
 struct Flush {
     up_to: i64,
     tickets: SmallVec<[Ticket; 4]>,
 }
 
-/// The tickets of one log.
+/// The pending syncs of one log.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Flusher {
     under_way: VecDeque<Flush>,
-    /// Of replaced checkpoints of assigned epochs.
+    /// Writes of the leader epoch checkpoint after an epoch was assigned.
     epochs: SmallVec<[Ticket; 2]>,
-    /// That move nothing when they come back, but may fail.
+    /// Syncs that do not advance the recovery point but may still fail.
     others: Vec<Ticket>,
-    /// Not yet handed out.
+    /// Tickets not yet returned by `take_issued`.
     issued: Vec<Ticket>,
-    /// The name of the log's directory itself is not known to be durable.
+    /// True if the entry of the log's directory in its parent may not be durable.
     dir_dirty: bool,
-    /// A name in the log's directory is not known to be durable.
+    /// True if an entry in the log's directory may not be durable.
     pub names_dirty: bool,
     pub last_flush: Instant,
-    /// A sync has failed.
+    /// True once a sync has failed.
     failed: bool,
 }
 
 impl Flusher {
-    /// Of a log that was just opened.
     pub fn new(now: Instant, dir_created: bool, names_dirty: bool) -> Flusher {
         Flusher { dir_dirty: dir_created, names_dirty, last_flush: now, ..Flusher::default() }
     }
@@ -62,14 +62,15 @@ impl Flusher {
         core::mem::take(&mut self.issued)
     }
 
-    /// What was cut is not made durable by a flush that began before.
+    /// Caps pending flushes at `end`. A flush that started before a truncation does not cover records
+    /// appended after it.
     pub fn truncated(&mut self, end: i64) {
         for flush in &mut self.under_way {
             flush.up_to = flush.up_to.min(end);
         }
     }
 
-    /// The end of the last flush under way.
+    /// Returns the end offset of the last pending flush.
     fn covered(&self) -> Option<i64> {
         self.under_way.back().map(|flush| flush.up_to)
     }
@@ -92,7 +93,8 @@ impl Flusher {
             return Synced::NotMine;
         }
         if let Err(error) = result {
-            // The page cache and the medium disagree for good: nothing is taken to be durable any more.
+            // The page cache and the disk now differ permanently, so the recovery point must not advance
+            // again.
             self.failed = true;
             return Synced::Failed(error);
         }
@@ -103,11 +105,11 @@ impl Flusher {
         }
     }
 
-    /// Takes the flushes that are complete, oldest first. Whether the recovery point moved.
+    /// Removes completed flushes, oldest first. Returns true if the recovery point advanced.
     fn settle(&mut self, recovery_point: &mut i64) -> bool {
         let before = *recovery_point;
         while !self.failed && self.under_way.front().is_some_and(|first| first.tickets.is_empty()) {
-            let flush = self.under_way.pop_front().expect("there is a first");
+            let flush = self.under_way.pop_front().expect("the loop condition checked that a flush is pending");
             *recovery_point = before.max(flush.up_to);
         }
         *recovery_point > before
@@ -125,7 +127,7 @@ fn take<const N: usize>(list: &mut SmallVec<[Ticket; N]>, ticket: Ticket) -> boo
 }
 
 impl Log {
-    /// Begins to make everything below the log end durable. Tickets come out of [`Log::take_tickets`].
+    /// Starts flushing up to the log end offset. Collect the tickets with [`Log::take_tickets`].
     pub fn flush(&mut self, now: Now, disk: &mut dyn Disk) {
         self.flush_up_to(now, disk, self.next_offset, self.segments.len());
     }
@@ -140,14 +142,14 @@ impl Log {
     }
 
     pub(super) fn sync_segments(&mut self, disk: &mut dyn Disk, up_to: i64, segments: usize) {
-        // Records whose epoch is in the checkpoint only by an unfinished write are not durable before it is.
+        // Records are not durable until the checkpoint with their leader epoch is.
         let mut flush = Flush { up_to, tickets: self.flusher.epochs.iter().copied().collect() };
         let Flusher { issued, names_dirty, dir_dirty, .. } = &mut self.flusher;
         let mut issue = |ticket| {
             issued.push(ticket);
             flush.tickets.push(ticket);
         };
-        // The segment before the recovery point too: it may have been cut just there.
+        // Include the segment before the recovery point, which may have been truncated exactly there.
         let first = self.segments[..segments].partition_point(|s| s.base < self.recovery_point);
         for segment in &mut self.segments[first.saturating_sub(1)..segments] {
             segment.sync(disk, &mut issue);
@@ -159,12 +161,12 @@ impl Log {
             issue(disk.sync_dir(self.dir.rsplit_once('/').map_or("", |(parent, _)| parent)));
         }
         self.flusher.under_way.push_back(flush);
-        // Nothing was dirty: then there is nothing to wait for but the flushes before it.
+        // If nothing was dirty, this flush only has to wait for earlier ones.
         self.flusher.settle(&mut self.recovery_point);
     }
 
-    /// Whether `flush.messages` or `flush.ms` ask for a flush now. Kafka looks at `flush.ms` every
-    /// `log.flush.scheduler.interval.ms` only.
+    /// Returns true if `flush.messages` or `flush.ms` requires a flush now. Kafka checks `flush.ms` only
+    /// every `log.flush.scheduler.interval.ms`.
     pub fn flush_needed(&self, now: Now) -> bool {
         let unflushed = self.next_offset - self.recovery_point.max(self.flusher.covered().unwrap_or(0));
         if unflushed <= 0 {
@@ -175,22 +177,22 @@ impl Log {
             || i64::try_from(waited).unwrap_or(i64::MAX) >= self.config.flush_ms
     }
 
-    /// Whether a flush is under way that will make everything below `offset` durable.
+    /// Returns true if a pending flush covers all offsets below `offset`.
     pub fn flush_covers(&self, offset: i64) -> bool {
         self.flusher.covered().is_some_and(|end| end >= offset)
     }
 
-    /// The tickets that this log has asked for since the last call.
+    /// Returns the tickets of the syncs started since the last call.
     pub fn take_tickets(&mut self) -> Vec<Ticket> {
         self.flusher.take_issued()
     }
 
-    /// Whether [`Log::take_tickets`] has any to give.
+    /// Returns true if [`Log::take_tickets`] would return any tickets.
     pub fn has_tickets(&self) -> bool {
         !self.flusher.issued.is_empty()
     }
 
-    /// A ticket of [`Log::take_tickets`] came back.
+    /// Handles the completion of a ticket from [`Log::take_tickets`].
     pub fn synced(&mut self, ticket: Ticket, result: Result<(), DiskError>) -> Synced {
         if let Some(cleaning) = &mut self.cleaning {
             cleaning.synced(ticket);
@@ -198,7 +200,7 @@ impl Log {
         self.flusher.synced(ticket, result, &mut self.recovery_point)
     }
 
-    /// Whether a sync is under way, of the log or of its epochs.
+    /// Returns true if a sync of the log or its epoch checkpoint is pending.
     pub fn flushing(&self) -> bool {
         !self.flusher.idle()
     }

@@ -1,35 +1,35 @@
 //! The offset index and the time index of a segment, in Kafka's file formats.
 //!
-//! An offset index holds, every `index.interval.bytes` of log, the last offset of a batch and the batch's position; a
-//! time index holds the largest timestamp so far and the offset that goes with it. Entries are looked up in the file
-//! itself, by bisection: nothing of an index is kept in memory but its end, so that opening and cloning a log cost
-//! nothing. Kafka preallocates the files of the active segment; ours grow.
+//! Every `index.interval.bytes` of log, the offset index stores the last offset and the position of a batch,
+//! and the time index stores the largest timestamp so far with its offset. Lookups do a binary search on the
+//! file. Only the last entry is kept in memory, so opening and cloning a log are cheap. Kafka preallocates
+//! the index files of the active segment; here they grow on demand.
 
 use alloc::vec::Vec;
 use bytes::Bytes;
 
 use crate::disk::{Disk, DiskError, FileId};
 
-/// The last offset of a batch and where the batch lies.
+/// The last offset of a batch and its position in the segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct OffsetPosition {
     pub offset: i64,
     pub position: u32,
 }
 
-/// A timestamp and the offset that goes with it.
+/// A timestamp and its offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct TimeEntry {
     pub timestamp: i64,
     pub offset: i64,
 }
 
-/// A file of entries of one size, and which of them are valid.
+/// A file of fixed-size entries.
 #[derive(Clone, Debug)]
 struct Table<const SIZE: usize> {
     file: FileId,
     entries: u32,
-    /// Written or cut since the last sync was begun.
+    /// True if modified since the last sync started.
     dirty: bool,
 }
 
@@ -63,7 +63,7 @@ impl<const SIZE: usize> Table<SIZE> {
         disk.truncate(self.file, u64::from(entries) * SIZE as u64)
     }
 
-    /// How many entries from the start are `below`, which holds for a prefix.
+    /// Returns the number of leading entries for which `below` is true, as `slice::partition_point` does.
     fn partition_point(
         &self,
         disk: &mut dyn Disk,
@@ -83,11 +83,11 @@ impl<const SIZE: usize> Table<SIZE> {
 }
 
 fn i32_at(bytes: &[u8], at: usize) -> i32 {
-    i32::from_be_bytes(bytes[at..at + 4].try_into().expect("four bytes"))
+    i32::from_be_bytes(bytes[at..at + 4].try_into().expect("the slice has four bytes"))
 }
 
 fn i64_at(bytes: &[u8], at: usize) -> i64 {
-    i64::from_be_bytes(bytes[at..at + 8].try_into().expect("eight bytes"))
+    i64::from_be_bytes(bytes[at..at + 8].try_into().expect("the slice has eight bytes"))
 }
 
 const OFFSET_ENTRY: usize = 8;
@@ -129,14 +129,14 @@ impl OffsetIndex {
         self.last
     }
 
-    /// Adds an entry; its offset is above the last one.
+    /// Appends an entry. Its offset must be above the last entry's.
     pub fn append(&mut self, disk: &mut dyn Disk, offset: i64, position: u32) -> Result<(), DiskError> {
         assert!(
             self.table.entries == 0 || offset > self.last.offset && position > self.last.position,
-            "index entry {offset} at {position} after {:?}",
+            "index entry {offset} at position {position} does not follow {:?}",
             self.last
         );
-        let relative = i32::try_from(offset - self.base).expect("the segment was rolled in time");
+        let relative = i32::try_from(offset - self.base).expect("segments roll before a relative offset overflows i32");
         let mut entry = [0; OFFSET_ENTRY];
         entry[..4].copy_from_slice(&relative.to_be_bytes());
         entry[4..].copy_from_slice(&position.to_be_bytes());
@@ -193,7 +193,7 @@ impl OffsetIndex {
         self.table.dirty = true;
     }
 
-    /// Whether it must be synced; from now on it counts as clean.
+    /// Returns true if the file needs a sync, and clears the flag.
     pub fn take_dirty(&mut self) -> bool {
         core::mem::take(&mut self.table.dirty)
     }
@@ -227,7 +227,7 @@ impl TimeIndex {
         TimeEntry { timestamp: i64_at(entry, 0), offset: self.base + i64::from(i32_at(entry, 8)) }
     }
 
-    /// One entry is kept for the roll.
+    /// Returns true if only one slot is left, which is reserved for the entry written on roll.
     pub fn is_full(&self, max_bytes: u32) -> bool {
         self.table.entries + 1 >= max_bytes / TIME_ENTRY as u32
     }
@@ -244,10 +244,10 @@ impl TimeIndex {
         }
         assert!(
             self.table.entries == 0 || entry.offset >= self.last.offset,
-            "{entry:?} after {:?}",
+            "time index entry {entry:?} does not follow {:?}",
             self.last
         );
-        let relative = i32::try_from(entry.offset - self.base).expect("the segment was rolled in time");
+        let relative = i32::try_from(entry.offset - self.base).expect("segments roll before a relative offset overflows i32");
         let mut bytes = [0; TIME_ENTRY];
         bytes[..8].copy_from_slice(&entry.timestamp.to_be_bytes());
         bytes[8..].copy_from_slice(&relative.to_be_bytes());
@@ -288,7 +288,7 @@ impl TimeIndex {
         self.table.dirty = true;
     }
 
-    /// Whether it must be synced; from now on it counts as clean.
+    /// Returns true if the file needs a sync, and clears the flag.
     pub fn take_dirty(&mut self) -> bool {
         core::mem::take(&mut self.table.dirty)
     }

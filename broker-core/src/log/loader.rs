@@ -1,16 +1,18 @@
 //! Opening a log: Kafka's `LogLoader`.
 //!
-//! After a clean stop the files are taken as they are. After any other stop the segment that holds the recovery point
-//! and all later ones are read batch by batch, their indexes are rebuilt, and the log ends before the first batch that
-//! is not valid; segments behind it are removed. What lies below the recovery point was synced and is not read again.
+//! After a clean shutdown the files are trusted. Otherwise the segment that contains the recovery point and
+//! all later ones are read batch by batch and their indexes are rebuilt. The log is truncated at the first
+//! invalid batch, and later segments are removed. Data below the recovery point was synced and is not read
+//! again.
 //!
-//! Three things differ from Kafka, all towards safety: leader epochs that contradict the batches that were read give
-//! way to them; a batch whose offset goes back cuts the log there and not
-//! the whole segment, and a last segment that does not end with a whole batch, or whose indexes point beyond its end,
-//! is recovered even when the stop claims to have been clean.
+//! There are three differences from Kafka, all for safety. Leader epochs that contradict the recovered
+//! batches are corrected. A batch whose offset goes backwards truncates the log at that batch instead of
+//! emptying the segment. And the last segment is recovered even after a clean shutdown if it ends in a
+//! partial batch or its indexes point past its end.
 //!
-//! Kafka also accepts every gap between two segments. Here a gap that compaction cannot have left ends the log, since a
-//! follower would never fetch the missing records again. [`Compaction`] says which gaps are accepted.
+//! Kafka also accepts any gap between two segments. Here the log is truncated at a gap that compaction cannot
+//! explain, since a follower would never fetch the missing records again. [`Compaction`] determines which
+//! gaps are accepted.
 
 use alloc::collections::VecDeque;
 use alloc::string::String;
@@ -29,10 +31,10 @@ use super::{LoadState, Log, LogConfig, LogError, ReadError, Recovered, checkpoin
 use crate::disk::{Disk, DiskError};
 use crate::mutant::Mutant;
 
-/// What a record of before Kafka 0.11 has before its key and value (`LegacyRecord.RECORD_OVERHEAD_V0`).
+/// Size of a pre-0.11 record without its key and value (`LegacyRecord.RECORD_OVERHEAD_V0`).
 const OLD_RECORD_OVERHEAD: i32 = 14;
 
-/// The base offset in a file's name, `00000000000000000042.log.swap`: 42.
+/// Parses the base offset from a file name, for example 42 from `00000000000000000042.log.swap`.
 fn base_of(name: &str) -> Option<i64> {
     let (digits, rest) = name.split_at_checked(20)?;
     if !rest.starts_with('.') || !digits.bytes().all(|b| b.is_ascii_digit()) {
@@ -41,10 +43,10 @@ fn base_of(name: &str) -> Option<i64> {
     digits.parse().ok()
 }
 
-/// What is known about the compaction of a log, beside its current `cleanup.policy`.
+/// Compaction history of a log, independent of its current `cleanup.policy`.
 ///
-/// A power loss can take the tail of a segment and spare the next one. On the disk, that looks like the gap that a
-/// cleaner leaves, or a follower of a compacted log.
+/// A power loss can destroy the tail of a segment and leave the next one intact. On disk this looks the same
+/// as a gap left by the cleaner or by a follower of a compacted log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Compaction {
     /// The topic was compacted earlier, or its settings are unknown: no record is removed because of a gap.
@@ -54,7 +56,8 @@ pub(crate) struct Compaction {
 }
 
 impl Log {
-    /// Opens the log in `dir` (`data/purchases-0`), making it when it is missing; recovers it when it was not closed.
+    /// Opens the log in `dir` (for example `data/purchases-0`). Creates it if it is missing, and recovers it
+    /// after an unclean shutdown.
     pub fn open(
         dir: &str,
         config: LogConfig,
@@ -66,7 +69,7 @@ impl Log {
         Log::open_with(dir, config, state, Compaction::default(), now, disk, codecs)
     }
 
-    /// [`Log::open`] for a log whose history may explain gaps.
+    /// Like [`Log::open`], for a log whose compaction history may explain gaps.
     pub(crate) fn open_with(
         dir: &str,
         config: LogConfig,
@@ -140,18 +143,18 @@ impl Log {
     }
 }
 
-/// Where a log ends, and its last batches.
+/// The log end offset and the last batches of a log.
 struct End {
     next_offset: i64,
     tail: Tail,
 }
 
-/// Where the valid part of a segment ends.
+/// End of the valid part of a segment.
 struct SegmentEnd {
     next_offset: i64,
-    /// The largest leader epoch up to there.
+    /// Largest leader epoch in the valid part.
     epoch: i32,
-    /// What came next was no valid batch.
+    /// True if the valid part is followed by an invalid batch.
     invalid: bool,
 }
 
@@ -167,7 +170,7 @@ struct Loader<'a> {
     segments: Vec<Segment>,
     epochs: EpochCache,
     epochs_changed: bool,
-    /// The base of the first segment whose transaction index was emptied with its other indexes.
+    /// Base offset of the first segment whose indexes were cleared. Its transaction index must be rebuilt.
     unindexed: Option<i64>,
     unexplained_gap: Option<i64>,
 }
@@ -182,12 +185,12 @@ impl Loader<'_> {
         remove_if_exists(self.disk, &path)
     }
 
-    /// Removes what interrupted deletions and cleanings left, and completes interrupted swaps.
+    /// Removes leftovers of interrupted deletions and cleaner passes, and completes interrupted swaps.
     fn remove_leftovers(&mut self) -> Result<(), LogError> {
         let names = self.disk.list(self.dir).map_err(at(self.dir))?;
         let mut first_cleaned = i64::MAX;
         for name in &names {
-            // Snapshots of the metadata log are the quorum's to delete.
+            // Snapshots of the metadata log are deleted by the Raft client.
             if name.ends_with(".deleted") && !name.ends_with(".checkpoint.deleted") {
                 self.remove(name)?;
             } else if name.ends_with(".cleaned") {
@@ -198,7 +201,7 @@ impl Loader<'_> {
         let mut swaps = Vec::new();
         for name in names.iter().filter(|name| name.ends_with(".swap")) {
             match base_of(name) {
-                // Of a split that had not written all of its parts.
+                // Left by a segment split that had not written all of its parts.
                 Some(base) if base >= first_cleaned => self.remove(name)?,
                 Some(_) => swaps.push(name.as_str()),
                 None => {}
@@ -207,7 +210,7 @@ impl Loader<'_> {
         if swaps.is_empty() { Ok(()) } else { self.adopt(&names, &swaps) }
     }
 
-    /// Renames `.swap` files to what they replace, after removing the segments that they cover.
+    /// Removes the segments that the `.swap` files cover, then strips the suffix.
     fn adopt(&mut self, names: &[String], swaps: &[&str]) -> Result<(), LogError> {
         let (mut from, mut to) = (i64::MAX, i64::MIN);
         for name in swaps.iter().filter(|name| name.ends_with(".log.swap")) {
@@ -223,13 +226,13 @@ impl Loader<'_> {
         }
         for name in swaps {
             let path = self.full(name);
-            let target = path.strip_suffix(".swap").expect("a .swap file");
+            let target = path.strip_suffix(".swap").expect("`swaps` contains only names that end in .swap");
             self.disk.rename(&path, target).map_err(at(&path))?;
         }
         Ok(())
     }
 
-    /// The offset behind the last whole batch of a `.swap` log file.
+    /// Returns the offset after the last complete batch of a `.swap` log file.
     fn swap_end(&mut self, name: &str, base: i64) -> Result<i64, LogError> {
         let path = self.full(name);
         let bytes = Rope::from(self.disk.read_file(&path).map_err(at(&path))?);
@@ -269,11 +272,12 @@ impl Loader<'_> {
         Ok(())
     }
 
-    /// Reads every segment from the recovery point on; the first that must be cut is the last one.
+    /// Recovers every segment from the recovery point on. The first segment that must be truncated becomes
+    /// the last one.
     ///
-    /// A truncation that had not reached the medium may leave segments that do not fit together: one that reaches into
-    /// the next, or old ones behind a shorter one. All of it lies behind what was durable; a prefix without
-    /// contradictions is kept.
+    /// A truncation that was not durable can leave inconsistent segments: one that overlaps the next, or
+    /// stale ones after a shortened one. All of this is above the durable part of the log, and a consistent
+    /// prefix is kept.
     fn recover(&mut self) -> Result<(), LogError> {
         let mut first =
             self.segments.partition_point(|s| s.base <= self.state.recovery_point).saturating_sub(1);
@@ -281,7 +285,7 @@ impl Loader<'_> {
             first -= 1;
         }
         if let Some(before) = first.checked_sub(1) {
-            // It may have been cut at the recovery point, and the page cache alone knows it.
+            // The previous segment may have an unsynced truncation at the recovery point.
             self.segments[before].mark_dirty();
         }
         let mut epoch = -1;
@@ -309,12 +313,12 @@ impl Loader<'_> {
                 }
             }
         }
-        // A cleaner keeps the last batch that it cleans, and a follower rolls only to append. So a gap without a record
-        // after it is a lost tail in a compacted log too.
+        // The cleaner retains the last batch that it cleans, and a follower rolls only when it appends. So
+        // even in a compacted log, a gap with no record after it means that the tail was lost.
         after_gap.map_or(Ok(()), |first| self.remove_segments_from(first))
     }
 
-    /// Whether the last batches of a segment lie at or above the next one's base.
+    /// Returns true if the last batches of segment `i` reach the base offset of the next segment.
     fn reaches_into_next(&mut self, i: usize) -> Result<bool, LogError> {
         let (segment, limit) = (&self.segments[i], self.segments[i + 1].base);
         let start = segment.offsets.last().position;
@@ -336,8 +340,8 @@ impl Loader<'_> {
         Ok(())
     }
 
-    /// Reads all batches of a segment that lie below `limit`, rebuilds its indexes, makes the epoch cache agree, and
-    /// cuts the rest of the file.
+    /// Validates the batches of a segment below `limit`, rebuilds its indexes, reconciles the epoch cache,
+    /// and truncates the rest of the file.
     fn recover_segment(
         &mut self,
         segment: &mut Segment,
@@ -381,7 +385,8 @@ impl Loader<'_> {
         Ok(end)
     }
 
-    /// What a mutant does: a segment of more than one batch loses its last one.
+    /// Implements the mutant `recovery-drops-last-batch`: drops the last batch of a segment that has more
+    /// than one.
     fn drop_last_batch(&mut self, segment: &mut Segment) -> Result<(), LogError> {
         let log_path = path(self.dir, segment.base, "log");
         let on_disk = |error| at(&log_path)(error);
@@ -397,7 +402,8 @@ impl Loader<'_> {
         Ok(())
     }
 
-    /// The batch at a position, if it is whole, its CRC is right, and its offset and leader epoch follow `end`.
+    /// Returns the header at `position` if the batch is complete, its CRC matches, and its offset and leader
+    /// epoch follow `end`.
     fn valid_batch(
         &mut self,
         segment: &Segment,
@@ -409,7 +415,7 @@ impl Loader<'_> {
         let failed = |error| at(&log_path())(error);
         let header = match segment.header_at(self.disk, position).map_err(failed)? {
             Ok(header) => header,
-            // Not a torn batch but a log of before Kafka 0.11: nothing of it may be cut.
+            // This is a pre-0.11 log rather than a torn batch, so it must not be truncated.
             Err(error @ BatchError::OldMagic(_))
                 if position == 0 && self.is_old(segment).map_err(failed)? =>
             {
@@ -432,8 +438,9 @@ impl Loader<'_> {
         Ok(header.check_crc(&batch, self.codecs).is_ok().then_some(header))
     }
 
-    /// Whether a segment begins with a record of before Kafka 0.11. Zeros, which a power loss leaves of sectors that were
-    /// never written, look like one of format 0 but for their size, as Kafka sees it (`FileLogInputStream`).
+    /// Returns true if a segment starts with a pre-0.11 record. The zeros that a power loss leaves in
+    /// unwritten sectors differ from a format 0 record only in the size field, which Kafka checks too
+    /// (`FileLogInputStream`).
     fn is_old(&mut self, segment: &Segment) -> Result<bool, DiskError> {
         let mut size = Rope::new();
         self.disk.read(segment.log, 8, 4, &mut size)?;
@@ -443,7 +450,8 @@ impl Loader<'_> {
         Ok(i32::from_be_bytes(bytes) >= OLD_RECORD_OVERHEAD)
     }
 
-    /// Finds the log's end, begins a segment if there is none, and drops all if the log shall start behind its end.
+    /// Finds the log end. Creates a segment if there is none, and removes all segments if the log start
+    /// offset is past the end.
     fn end(&mut self) -> Result<End, LogError> {
         if let Some(last) = self.segments.last().cloned() {
             let end = match self.scan_end(&last)? {
@@ -451,8 +459,8 @@ impl Loader<'_> {
                 None => {
                     let mut last = last;
                     self.recover_segment(&mut last, -1, i64::MAX)?;
-                    let end = self.scan_end(&last)?.expect("just recovered");
-                    *self.segments.last_mut().expect("there is a last") = last;
+                    let end = self.scan_end(&last)?.expect("a recovered segment is consistent with its indexes");
+                    *self.segments.last_mut().expect("the last segment was cloned above") = last;
                     end
                 }
             };
@@ -468,7 +476,8 @@ impl Loader<'_> {
         Ok(End { next_offset: base, tail: Tail::default() })
     }
 
-    /// The batches behind the last index entry; `None` when the files of the last segment do not fit together.
+    /// Scans the batches after the last index entry. Returns `None` if the last segment's files are
+    /// inconsistent.
     fn scan_end(&mut self, last: &Segment) -> Result<Option<End>, LogError> {
         let mut end = End { next_offset: last.base, tail: Tail::default() };
         let entry = last.offsets.last();

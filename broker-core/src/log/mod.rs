@@ -1,17 +1,17 @@
 //! One partition's log in Kafka's file formats: segments, indexes, leader epochs, recovery, flushing.
 //!
-//! [`Log`] is what Kafka calls `UnifiedLog` over `LocalLog`: it appends validated batches, serves them by offset
-//! without copying record bytes, cuts its tail where leader epochs diverge, deletes its head, and after a crash finds
-//! the longest valid prefix. It promises that Kafka's own tools read every file that it wrote, and that after a power
-//! loss everything below the recovery point is there.
+//! [`Log`] corresponds to Kafka's `UnifiedLog` and `LocalLog`. It appends validated batches, reads them by
+//! offset without copying record bytes, truncates where leader epochs diverge, deletes old segments, and
+//! recovers the longest valid prefix after a crash. It guarantees that Kafka's own tools can read every file
+//! that it writes, and that all records below the recovery point survive a power loss.
 //!
-//! It follows Apache Kafka 4.3 (`storage/internals/log`), KIP-101/279/320 for leader epochs and KIP-107 for the log
-//! start offset. Files are written through [`Disk`]: appends are synchronous, durability is
-//! asynchronous. Every [`Ticket`](crate::disk::Ticket) that a log has asked for is handed out by
-//! [`Log::take_tickets`]; who routes `Input::Synced` gives each back to [`Log::synced`].
+//! The behaviour follows Apache Kafka 4.3 (`storage/internals/log`), KIP-101/279/320 for leader epochs and
+//! KIP-107 for the log start offset. Files are written through [`Disk`]: appends are synchronous, durability
+//! is asynchronous. [`Log::take_tickets`] returns the [`Ticket`](crate::disk::Ticket) of every sync that the
+//! log has started, and the log's owner must pass each matching `Input::Synced` to [`Log::on_synced`].
 //!
-//! Transactions (KIP-98, KIP-890): the log knows which are open and which were aborted, and bounds what readers of
-//! committed transactions may see by [`Log::last_stable_offset`].
+//! For transactions (KIP-98, KIP-890), the log tracks which are open and which were aborted.
+//! [`Log::last_stable_offset`] limits what `read_committed` consumers can see.
 
 mod append;
 mod batch;
@@ -64,53 +64,53 @@ pub use error::{AppendError, LogError, ReadError, RecordError};
 pub(crate) use loader::Compaction;
 pub use producer::{ActiveProducer, Guard, Verification};
 
-/// Who appends: decides what is validated.
+/// Source of an append, which determines how it is validated (Kafka's `AppendOrigin`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Origin {
-    /// A producer. Everything is checked.
+    /// A producer. All checks apply.
     Client,
-    /// A coordinator of this node (group or transaction): control batches and several batches are its right.
+    /// A group or transaction coordinator on this node. May append control batches and multiple batches.
     Coordinator,
-    /// The leader of the metadata quorum: it built the batches, with their epoch, itself.
+    /// The leader of the metadata quorum, which builds the batches and sets their epoch itself.
     RaftLeader,
 }
 
-/// What is known of a log before it is opened.
+/// Checkpointed state needed to open a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LoadState {
-    /// Whether the log directory carried the mark of a clean shutdown.
+    /// True if the log directory had a clean-shutdown marker.
     pub clean: bool,
-    /// From `recovery-point-offset-checkpoint`; 0 if it is not there.
+    /// From `recovery-point-offset-checkpoint`; 0 if missing.
     pub recovery_point: i64,
-    /// From `log-start-offset-checkpoint`; 0 if it is not there.
+    /// From `log-start-offset-checkpoint`; 0 if missing.
     pub log_start_offset: i64,
-    /// From `replication-offset-checkpoint`; 0 if it is not there.
+    /// From `replication-offset-checkpoint`; 0 if missing.
     pub high_watermark: i64,
 }
 
 impl LoadState {
-    /// A log that is not there yet.
+    /// State of a log that does not exist yet.
     pub const NEW: LoadState =
         LoadState { clean: true, recovery_point: 0, log_start_offset: 0, high_watermark: 0 };
 }
 
-/// What opening a log did to it.
+/// Summary of the recovery performed when a log was opened.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Recovered {
-    /// Whether the directory was made.
+    /// True if the directory was created.
     pub created: bool,
     /// Segments whose batches were checked and whose indexes were rebuilt.
     pub segments_recovered: usize,
-    /// Bytes that were cut from a segment's tail.
+    /// Bytes truncated from the tail of a segment.
     pub bytes_cut: u64,
-    /// Later segments that were removed because one before them was cut.
+    /// Segments removed because an earlier segment was truncated.
     pub segments_removed: usize,
 }
 
-/// What an append did.
+/// Result of an append.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AppendInfo {
-    /// The offset of the first record; the log end offset before, if nothing was appended.
+    /// Offset of the first record, or the log end offset if nothing was appended.
     pub base_offset: i64,
     /// The offset of the last record; `base_offset - 1`, if nothing was appended.
     pub last_offset: i64,
@@ -118,93 +118,89 @@ pub struct AppendInfo {
     pub max_timestamp: i64,
     /// The wall-clock time that replaced the timestamps of the records; -1 with CreateTime.
     pub log_append_time: i64,
-    /// The log start offset.
     pub log_start_offset: i64,
     /// Bytes written.
     pub bytes: usize,
-    /// Whether a new segment was begun.
+    /// True if a new segment was started.
     pub rolled: bool,
-    /// The batches as they lie in the log now.
+    /// Summaries of the batches as written to the log.
     pub marks: BatchMarks,
 }
 
-/// Where an offset lies: positions of one segment can be compared and subtracted.
+/// An offset and its physical location. Positions within one segment can be compared and subtracted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OffsetMetadata {
-    /// The offset.
     pub offset: i64,
     /// The base offset of its segment.
     pub segment_base: i64,
-    /// The position in the segment's file of the batch that holds it.
+    /// File position of the batch that contains the offset.
     pub position: u32,
 }
 
-/// What a read found.
+/// Result of a read.
 #[derive(Clone, Debug)]
 pub struct FetchData {
-    /// Whole batches, sharing the disk's chunks; the first may begin below the offset that was asked for.
+    /// Complete batches that share the disk's chunks. The first may start below the requested offset.
     pub records: Rope,
-    /// Where the offset that was asked for lies.
+    /// Location of the requested offset.
     pub start: OffsetMetadata,
 }
 
-/// The answer to an epoch's end: Kafka's `EpochEndOffset`, each -1 when undefined.
+/// End of a leader epoch: Kafka's `EpochEndOffset`. Both fields are -1 if it is undefined.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EpochEnd {
     /// The largest epoch that is not above the requested one.
     pub epoch: i32,
-    /// Where it ends, exclusively.
+    /// End offset (exclusive) of that epoch.
     pub offset: i64,
 }
 
-/// What a truncation did.
+/// Result of a truncation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Truncated {
     /// The log end offset before.
     pub from: i64,
-    /// The log end offset after; equal to `from` if there was nothing to cut.
+    /// The log end offset after; equal to `from` if nothing was truncated.
     pub to: i64,
-    /// Whether the high watermark lay above and was lowered, which never happens to what is committed.
+    /// True if the high watermark had to be lowered, which must never happen to committed records.
     pub below_high_watermark: bool,
 }
 
 /// A record found by its timestamp.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TimestampOffset {
-    /// Its timestamp, in milliseconds.
+    /// Milliseconds since the Unix epoch.
     pub timestamp: i64,
-    /// Its offset.
     pub offset: i64,
     /// The leader epoch of its batch.
     pub leader_epoch: i32,
 }
 
-/// What a finished sync meant for a log.
+/// Effect of a completed sync on a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Synced {
-    /// The ticket is not one of this log.
+    /// The ticket does not belong to this log.
     NotMine,
-    /// More syncs of the same flush are under way, or the ticket moved nothing.
+    /// Other syncs of the same flush are still pending, or this sync does not advance the recovery point.
     Waiting,
-    /// All below this offset is durable; the recovery point moved here.
+    /// The recovery point advanced: all offsets below it are durable.
     Flushed {
-        /// The new recovery point.
         recovery_point: i64,
     },
-    /// The medium failed: the log directory goes offline.
+    /// The sync failed, and the log directory must go offline.
     Failed(DiskError),
 }
 
 /// One partition's log.
 ///
-/// Its state relates as in Kafka: log start offset ≤ high watermark ≤ log end offset, recovery point ≤ log end offset;
-/// [`Log::check_invariants`] says so after every change.
+/// As in Kafka, log start offset ≤ high watermark ≤ log end offset, and recovery point ≤ log end offset.
+/// [`Log::check_invariants`] asserts this after every change.
 #[derive(Clone, Debug)]
 pub struct Log {
-    /// Its directory: `data/purchases-0`.
+    /// Path of the directory, for example `data/purchases-0`.
     dir: Arc<str>,
     config: LogConfig,
-    /// Ascending by base offset, never empty; the last one is appended to.
+    /// Sorted by base offset and never empty. The last one is the active segment.
     segments: Vec<Segment>,
     /// The log end offset.
     next_offset: i64,
@@ -215,16 +211,16 @@ pub struct Log {
     tail: Tail,
     producers: Producers,
     flusher: Flusher,
-    /// Files to remove after `file.delete.delay.ms`, in the order of their time.
+    /// Files to remove after `file.delete.delay.ms`, ordered by deadline.
     deletions: VecDeque<Deletion>,
-    /// All below was cleaned, as `cleaner-offset-checkpoint` says; absent before the first cleaning.
+    /// First dirty offset, as stored in `cleaner-offset-checkpoint`; `None` before the first cleaner pass.
     cleaned_to: Option<i64>,
     cleaning: Option<Box<cleaner::Cleaning>>,
-    /// Where the first gap begins that recovery accepted although a power loss may have left it.
+    /// Start of the first gap that recovery accepted although a power loss could have caused it.
     unexplained_gap: Option<i64>,
 }
 
-/// Renamed files that wait for their removal.
+/// Renamed files scheduled for removal.
 #[derive(Clone, Debug)]
 struct Deletion {
     due: Instant,
@@ -232,22 +228,20 @@ struct Deletion {
 }
 
 impl Log {
-    /// Its directory's path.
     pub fn dir(&self) -> &str {
         &self.dir
     }
 
     /// `TOPIC-PARTITION`.
     pub fn name(&self) -> &str {
-        self.dir.rsplit('/').next().expect("rsplit gives one part at least")
+        self.dir.rsplit('/').next().expect("rsplit yields at least one item")
     }
 
-    /// Its settings.
     pub fn config(&self) -> &LogConfig {
         &self.config
     }
 
-    /// Takes effect with the next append.
+    /// Replaces the configuration, effective from the next append.
     pub fn set_config(&mut self, config: LogConfig) {
         self.config = config;
     }
@@ -257,18 +251,19 @@ impl Log {
         self.log_start_offset
     }
 
-    /// The offset that the next record gets.
+    /// Returns the offset that the next record will get.
     pub fn log_end_offset(&self) -> i64 {
         self.next_offset
     }
 
-    /// What is below is replicated to the in-sync replicas.
+    /// Returns the offset below which all records are replicated to the ISR.
     pub fn high_watermark(&self) -> i64 {
         self.high_watermark
     }
 
-    /// The first offset that a reader of committed transactions must not see: that of the first transaction that is
-    /// open or whose marker is not yet replicated; the high watermark without transactions.
+    /// Returns the first offset that `read_committed` consumers must not see: the start of the first
+    /// transaction that is open or whose marker is not yet replicated. Without such a transaction it is the
+    /// high watermark.
     #[inline]
     pub fn last_stable_offset(&self) -> i64 {
         match self.producers.first_unstable_offset() {
@@ -280,7 +275,7 @@ impl Log {
         }
     }
 
-    /// Sets the high watermark, within log start and log end; whether it changed.
+    /// Sets the high watermark, clamped to the log start and end offsets. Returns true if it changed.
     pub fn update_high_watermark(&mut self, offset: i64) -> bool {
         let offset = offset.clamp(self.log_start_offset, self.next_offset);
         let changed = offset != self.high_watermark;
@@ -289,58 +284,54 @@ impl Log {
         changed
     }
 
-    /// All below is durable.
+    /// Returns the offset below which all records are durable.
     pub fn recovery_point(&self) -> i64 {
         self.recovery_point
     }
 
-    /// Returns, once, where the first gap begins that either compaction or a power loss has left.
+    /// Takes the start offset of the first gap that could be due to either compaction or a power loss.
     pub(crate) fn take_unexplained_gap(&mut self) -> Option<i64> {
         let gap = self.unexplained_gap.take()?.max(self.log_start_offset);
         (gap < self.next_offset).then_some(gap)
     }
 
-    /// The bytes of all segments, without their indexes.
+    /// Returns the total size of all segments, excluding indexes.
     pub fn size_bytes(&self) -> u64 {
         self.segments.iter().map(|s| u64::from(s.size)).sum()
     }
 
-    /// How many segments there are.
     pub fn segment_count(&self) -> usize {
         self.segments.len()
     }
 
-    /// The base offset of the first segment.
     pub fn first_segment_base(&self) -> i64 {
         self.segments[0].base
     }
 
-    /// The base offset of the segment that is appended to.
     pub fn active_segment_base(&self) -> i64 {
         self.active().base
     }
 
     /// The largest timestamp of a record, -1 if there is none.
     pub fn max_timestamp(&self) -> i64 {
-        self.segments.iter().map(|s| s.max_timestamp.timestamp).max().expect("never empty")
+        self.segments.iter().map(|s| s.max_timestamp.timestamp).max().expect("a log has at least one segment")
     }
 
     fn active(&self) -> &Segment {
-        self.segments.last().expect("never empty")
+        self.segments.last().expect("a log has at least one segment")
     }
 
     fn active_mut(&mut self) -> &mut Segment {
-        self.segments.last_mut().expect("never empty")
+        self.segments.last_mut().expect("a log has at least one segment")
     }
 
     // --- leader epochs
 
-    /// The latest leader epoch that the log knows.
     pub fn latest_epoch(&self) -> Option<i32> {
         self.epochs.latest().map(|entry| entry.epoch)
     }
 
-    /// The end of an epoch as this log knows it: the answer of OffsetForLeaderEpoch and of diverging fetches.
+    /// Returns the end offset of an epoch, for OffsetForLeaderEpoch and for diverging fetches.
     pub fn end_offset_for_epoch(&self, epoch: i32) -> EpochEnd {
         self.epochs.end_offset_for(epoch, self.next_offset)
     }
@@ -355,8 +346,8 @@ impl Log {
         self.epochs.entries()
     }
 
-    /// Begins an epoch at an offset, also when nothing is written in it (KIP-279). It must be durable
-    /// ([`Log::epochs_durable`]) before the first append in it.
+    /// Starts an epoch at an offset, even if no record is ever written in it (KIP-279). The epoch must be
+    /// durable ([`Log::epochs_durable`]) before its first append.
     pub fn assign_epoch(&mut self, disk: &mut dyn Disk, epoch: i32, start_offset: i64) {
         if self.epochs.assign(epoch, start_offset) {
             let ticket = self.write_epochs(disk);
@@ -364,7 +355,7 @@ impl Log {
         }
     }
 
-    /// Whether the checkpoint of every assigned epoch has reached the medium.
+    /// Returns true if all assigned epochs are durably checkpointed.
     pub fn epochs_durable(&self) -> bool {
         self.flusher.epochs_durable()
     }
@@ -374,7 +365,8 @@ impl Log {
         disk.replace(&self.in_dir(checkpoint::LEADER_EPOCHS), Bytes::from(text.into_bytes()))
     }
 
-    /// Cutting is written without anybody waiting: opening the log cuts again.
+    /// Rewrites the epoch checkpoint after a truncation. Nothing waits for this write, because opening the
+    /// log truncates the epochs again.
     fn epochs_cut(&mut self, disk: &mut dyn Disk, changed: bool) {
         if changed {
             let ticket = self.write_epochs(disk);
@@ -386,35 +378,35 @@ impl Log {
         alloc::format!("{}/{name}", self.dir)
     }
 
-    /// Panics when the log's state contradicts itself, which only a bug can cause.
+    /// Panics if the log's state is inconsistent, which indicates a bug.
     pub fn check_invariants(&self) {
         assert!(
             self.log_start_offset <= self.high_watermark && self.high_watermark <= self.next_offset,
-            "{}: start {} hw {} end {}",
+            "{}: log start {}, high watermark {} and log end {} are out of order",
             self.dir,
             self.log_start_offset,
             self.high_watermark,
             self.next_offset
         );
-        assert!(self.recovery_point <= self.next_offset, "{}: recovery point", self.dir);
-        assert!(self.segments.windows(2).all(|w| w[0].base < w[1].base), "{}: segments ascend", self.dir);
-        assert!(self.segments[0].base <= self.log_start_offset, "{}: first segment", self.dir);
-        assert!(self.active().base <= self.next_offset, "{}: active segment", self.dir);
-        assert_eq!(self.producers.covered, self.next_offset, "{}: producer state", self.dir);
+        assert!(self.recovery_point <= self.next_offset, "{}: recovery point is past the log end", self.dir);
+        assert!(self.segments.windows(2).all(|w| w[0].base < w[1].base), "{}: segments are out of order", self.dir);
+        assert!(self.segments[0].base <= self.log_start_offset, "{}: first segment starts after the log start", self.dir);
+        assert!(self.active().base <= self.next_offset, "{}: active segment starts after the log end", self.dir);
+        assert_eq!(self.producers.covered, self.next_offset, "{}: producer state does not end at the log end", self.dir);
         self.producers.check_invariants();
     }
 
     // --- time
 
-    /// When [`Log::on_timer`] has files to remove.
+    /// Returns the time at which [`Log::on_timer`] must next remove files.
     pub fn deadline(&self) -> Option<Instant> {
         self.deletions.front().map(|deletion| deletion.due)
     }
 
-    /// Removes the files whose `file.delete.delay.ms` is over.
+    /// Removes the files whose `file.delete.delay.ms` has elapsed.
     pub fn on_timer(&mut self, now: Now, disk: &mut dyn Disk) -> Result<(), LogError> {
         while self.deletions.front().is_some_and(|deletion| deletion.due <= now.mono) {
-            let deletion = self.deletions.pop_front().expect("there is a first");
+            let deletion = self.deletions.pop_front().expect("the loop condition checked that a deletion is due");
             for path in &deletion.paths {
                 remove_if_exists(disk, path)?;
             }
@@ -422,10 +414,11 @@ impl Log {
         Ok(())
     }
 
-    // --- the end
+    // --- closing and deletion
 
-    /// Begins the end: the last time index entry, everything synced. Once [`Log::flushing`] says no, the log may be
-    /// dropped, and with all others of its directory that may be marked clean.
+    /// Starts closing the log: writes the last time index entry and syncs everything. Once
+    /// [`Log::is_flushing`] returns false, the log may be dropped. The log directory may be marked clean when
+    /// that holds for all its logs.
     pub fn close(&mut self, now: Now, disk: &mut dyn Disk, codecs: &dyn Codecs) -> Result<(), LogError> {
         self.end_cleaning(disk)?;
         self.take_producer_snapshot(disk, codecs);
@@ -437,7 +430,7 @@ impl Log {
         Ok(())
     }
 
-    /// Renames the directory to `TOPIC-PARTITION.UUID-delete`, out of the way of a new topic of that name.
+    /// Renames the directory to `TOPIC-PARTITION.UUID-delete`, so that a new topic can reuse the name.
     /// [`Log::delete`] removes it later.
     pub fn rename_for_delete(&mut self, disk: &mut dyn Disk, unique: wire::Uuid) -> Result<(), LogError> {
         self.end_cleaning(disk)?;
@@ -452,7 +445,7 @@ impl Log {
         self.flusher.other(ticket);
         for deletion in &mut self.deletions {
             for path in &mut deletion.paths {
-                let name = path.rsplit('/').next().expect("rsplit gives one part at least");
+                let name = path.rsplit('/').next().expect("rsplit yields at least one item");
                 *path = alloc::format!("{to}/{name}");
             }
         }
@@ -460,7 +453,7 @@ impl Log {
         Ok(())
     }
 
-    /// Closes the files and removes the directory with all that is in it.
+    /// Closes the files and removes the directory recursively.
     pub fn delete(self, disk: &mut dyn Disk) -> Result<(), LogError> {
         self.close_files(disk);
         remove_if_exists(disk, &self.dir)

@@ -1,35 +1,35 @@
 //! The last offset of each key in the dirty part of a log: Kafka's `SkimpyOffsetMap`.
 //!
-//! Keys are kept as hashes of 128 bits, so that an entry has a fixed size however long its key is; two keys of one hash
-//! would count as one, as in Kafka. The map has its whole room from the beginning, never more than
-//! `log.cleaner.dedupe.buffer.size`, and never grows: growing would take twice the memory for a while, and a step of the
-//! cleaner in which everything moves. Where the dirty part is small, so is the room.
+//! Keys are stored as 128-bit hashes, so entries have a fixed size. As in Kafka, keys with the same hash are
+//! treated as equal. The map is allocated up front and never grows, because growing would temporarily double
+//! its memory and require one long rehashing step. Its size depends on the dirty section and is at most
+//! `log.cleaner.dedupe.buffer.size`.
 
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// The hash of a key, and its last offset plus one; zero where there is no key.
+/// The hash of a key and its last offset plus one. All zero for an empty slot.
 type Slot = [u64; 3];
 
 /// The last offset of each key.
 #[derive(Clone, Debug, Default)]
 pub(super) struct OffsetMap {
-    /// Each key is in the slot that its hash names, or in one of those that follow without a gap.
+    /// Open addressing with linear probing.
     slots: Vec<Slot>,
     len: usize,
     max_keys: usize,
 }
 
 impl OffsetMap {
-    /// The bytes of an entry, as in Kafka.
+    /// Size of an entry in bytes, the same as in Kafka.
     pub const ENTRY: u64 = size_of::<Slot>() as u64;
 
-    /// A map in a buffer of so many bytes, of which a share (in millionths) may be filled. There are at most `most`
-    /// keys: where that takes less room, it has less.
+    /// Creates a map of at most `buffer` bytes with a load factor in millionths. Allocates less if that
+    /// suffices for `key_bound` keys.
     pub fn new(buffer: u64, fill: u64, most: u64) -> OffsetMap {
         let in_buffer = usize::try_from(buffer / OffsetMap::ENTRY).unwrap_or(usize::MAX).max(1);
         let max_keys = (in_buffer as u128 * u128::from(fill.min(1_000_000)) / 1_000_000) as usize;
-        // Two thirds full at most: probes are short.
+        // A load of at most two thirds keeps probe sequences short.
         let enough = usize::try_from(most).unwrap_or(usize::MAX).saturating_mul(3) / 2;
         let slots = vec![[0; 3]; in_buffer.min(enough.saturating_add(1))];
         OffsetMap { max_keys: max_keys.clamp(1, slots.len()), slots, len: 0 }
@@ -39,14 +39,14 @@ impl OffsetMap {
         self.len == 0
     }
 
-    /// Whether there is room for so many more keys.
+    /// Returns true if `keys` more keys fit.
     pub fn has_room(&self, keys: usize) -> bool {
         keys <= self.max_keys - self.len
     }
 
-    /// Makes room in an empty map for so many keys, whatever the buffer is.
+    /// Resizes an empty map to hold `keys` keys, ignoring the buffer limit.
     pub fn make_room(&mut self, keys: usize) {
-        assert!(self.is_empty(), "nothing moves");
+        assert!(self.is_empty(), "only an empty offset map can be resized");
         if self.max_keys < keys {
             *self = OffsetMap { slots: vec![[0; 3]; keys], len: 0, max_keys: keys };
         }
@@ -66,7 +66,8 @@ impl OffsetMap {
         self.find(h1, h2).map_or(-1, |at| self.slots[at][2] as i64 - 1)
     }
 
-    /// The slot of a key, or the free one where it would be; none if it is not here and all are taken.
+    /// Returns the slot of a key, or the empty slot where it would be inserted. Returns `None` if the key is
+    /// absent and the map is full.
     fn find(&self, h1: u64, h2: u64) -> Option<usize> {
         let count = self.slots.len();
         let first = ((u128::from(h1) * count as u128) >> 64) as usize;
@@ -96,7 +97,7 @@ fn hash(key: &[u8]) -> (u64, u64) {
     let k2_of = |word: u64| word.wrapping_mul(C2).rotate_left(33).wrapping_mul(C1);
     let mut blocks = key.chunks_exact(16);
     for block in &mut blocks {
-        let word = |at: usize| u64::from_le_bytes(block[at..at + 8].try_into().expect("eight bytes"));
+        let word = |at: usize| u64::from_le_bytes(block[at..at + 8].try_into().expect("the slice has eight bytes"));
         h1 = (h1 ^ k1_of(word(0))).rotate_left(27).wrapping_add(h2);
         h1 = h1.wrapping_mul(5).wrapping_add(0x52dc_e729);
         h2 = (h2 ^ k2_of(word(8))).rotate_left(31).wrapping_add(h1);
@@ -104,7 +105,7 @@ fn hash(key: &[u8]) -> (u64, u64) {
     }
     let mut tail = [0; 16];
     tail[..blocks.remainder().len()].copy_from_slice(blocks.remainder());
-    let word = |at: usize| u64::from_le_bytes(tail[at..at + 8].try_into().expect("eight bytes"));
+    let word = |at: usize| u64::from_le_bytes(tail[at..at + 8].try_into().expect("the slice has eight bytes"));
     h2 ^= k2_of(word(8));
     h1 ^= k1_of(word(0));
     h1 ^= key.len() as u64;
@@ -140,7 +141,7 @@ mod tests {
 
     #[test]
     fn it_holds_what_the_buffer_may_hold_and_no_more() {
-        // A buffer, how much of it is filled, how many keys there can be: keys that it takes, its bytes.
+        // Inputs: buffer size, load factor, bound on the keys. Expected: capacity in keys, size in bytes.
         let cases = [
             (24_000, 900_000, u64::MAX, 900, 24_000),
             (24_000, 1_000_000, u64::MAX, 1_000, 24_000),

@@ -1,4 +1,4 @@
-//! The log's side of its producer state: snapshots at rolls and at the end, reading it back.
+//! Producer state in the log: snapshots on roll and close, and reloading.
 
 use alloc::vec::Vec;
 use wire::{Codecs, Rope};
@@ -10,12 +10,13 @@ use crate::disk::Disk;
 use wire::records::AbortedTxn;
 
 impl Log {
-    /// Forgets producers that were silent for `producer.id.expiration.ms`.
+    /// Removes producers that have been idle for `producer.id.expiration.ms`.
     pub fn expire_producers(&mut self, now_ms: i64, expiration_ms: i64) {
         self.producers.expire(now_ms, expiration_ms);
     }
 
-    /// Begins to verify a producer's transaction with its coordinator; `None` if it is open in this log already.
+    /// Starts verifying a producer's transaction with its coordinator. Returns `None` if it is already open
+    /// in this log.
     pub fn start_verification(
         &mut self,
         now_ms: i64,
@@ -33,22 +34,22 @@ impl Log {
         )
     }
 
-    /// All producers that the log knows, by id.
+    /// Returns all producers with state in this log, ordered by id.
     pub fn active_producers(&self) -> impl Iterator<Item = ActiveProducer> + '_ {
         self.producers.active()
     }
 
-    /// Where the open transactions begin, ascending, with their producers' ids.
+    /// Returns the first offset and producer id of each open transaction, ascending.
     pub fn open_transactions(&self) -> impl Iterator<Item = (i64, i64)> + '_ {
         self.producers.open_transactions()
     }
 
-    /// Whether a transaction was aborted by a marker in the segment of this offset or behind it.
+    /// Returns true if the segment that contains `from`, or a later one, has an abort marker.
     pub fn has_aborted_transactions(&self, from: i64) -> bool {
         self.segments[self.segment_of(from)..].iter().any(|segment| !segment.txns.entries().is_empty())
     }
 
-    /// The aborted transactions that a reader of what lies from `from` up to `up_to` must know.
+    /// Returns the aborted transactions that overlap the offsets `from..up_to`.
     pub fn aborted_transactions(&self, from: i64, up_to: i64) -> Vec<AbortedTxn> {
         let mut found = Vec::new();
         for segment in &self.segments[self.segment_of(from)..] {
@@ -59,7 +60,7 @@ impl Log {
         found
     }
 
-    /// Writes what is known of producers up to the log's end, unless the latest snapshot says it already.
+    /// Writes a snapshot of the producer state at the log end, unless the latest snapshot is up to date.
     pub(super) fn take_producer_snapshot(&mut self, disk: &mut dyn Disk, codecs: &dyn Codecs) {
         let covered = self.producers.covered;
         if self.producers.last_snapshot.is_some_and(|last| last >= covered) || covered == 0 {
@@ -70,26 +71,29 @@ impl Log {
         self.producers.last_snapshot = Some(covered);
     }
 
-    /// The producer state as of the log's end: from the nearest snapshot below it, and the batches behind that.
+    /// Rebuilds the producer state from the nearest snapshot and the batches after it.
     ///
-    /// Segments from `recovered` on were read anew and have lost their transaction index: it is written on the way.
+    /// Segments from `recovered` on have been recovered, which cleared their transaction indexes. These are
+    /// rebuilt too.
     pub(super) fn reload_producers(
         &mut self,
         disk: &mut dyn Disk,
         codecs: &dyn Codecs,
         recovered: Option<i64>,
     ) -> Result<(), LogError> {
-        // A power loss may bring back what was cut. Then snapshots behind the durable part speak of another log.
+        // A power loss can undo a truncation, so snapshots above the durable part may describe different
+        // records.
         let durable = recovered.unwrap_or(i64::MAX);
         self.remove_snapshots_above(disk, self.next_offset.min(durable))?;
-        // A snapshot does not say which transactions were ended by markers that are not replicated: what lies above the
-        // high watermark is read again. Kafka forgets them, and shows such a transaction's records as committed.
+        // A snapshot does not record which completed transactions have unreplicated markers, so replay
+        // everything above the high watermark. Kafka forgets such transactions and exposes their records as
+        // committed.
         let limit = self.high_watermark.min(durable);
         let restored = self.read_snapshot(disk, codecs, limit)?;
         let from = restored.covered;
         self.producers.take_over(restored);
         for i in 0..self.segments.len() {
-            // A snapshot stands at a segment's base, or at the end of a log that was closed.
+            // Snapshots are taken at a segment's base offset, or at the log end on close.
             let base = self.segments[i].base;
             if base < from && self.segments.iter().any(|s| s.base > base && s.base <= from) {
                 continue;
@@ -101,7 +105,7 @@ impl Log {
                     Ok(None) => break,
                     Ok(Some((next, completed))) => {
                         position = next;
-                        // Most of them stand in the index already.
+                        // Most aborted transactions are already indexed.
                         let last = self.segments[i].txns.entries().last().map_or(-1, |txn| txn.last_offset);
                         if let Some(completed) = completed.filter(|c| c.last_offset > last) {
                             let index_path = path(&self.dir, base, "txnindex");
@@ -118,9 +122,9 @@ impl Log {
         Ok(())
     }
 
-    /// Takes in the batches of a segment from `position` on, up to and with the first marker: where it ends, and the
-    /// transaction that it ended. `None` at the segment's end.
-    #[allow(clippy::type_complexity, reason = "two things that are found together")]
+    /// Replays a segment's batches from `position` through the first marker. Returns the position after the
+    /// marker and the transaction that it completed, or `None` at the end of the segment.
+    #[allow(clippy::type_complexity, reason = "the tuple has a single caller")]
     fn learn_producers(
         &mut self,
         disk: &mut dyn Disk,
@@ -146,12 +150,12 @@ impl Log {
         let size = header.size_in_bytes();
         let mut bytes = Rope::new();
         disk.read(segment.log, u64::from(at), size, &mut bytes).map_err(ReadError::Disk)?;
-        let batch = ProducerBatch::read(&header, &bytes).expect("it carries a producer id");
+        let batch = ProducerBatch::read(&header, &bytes).expect("the scan stops only at batches with a producer id");
         let completed = self.producers.appended(&batch, header.base_offset, header.last_offset());
         Ok(Some((at + size as u32, completed)))
     }
 
-    /// The latest snapshot at `limit` or below that is whole; those that are not are removed, as Kafka does.
+    /// Reads the latest valid snapshot at or below `limit`. Corrupt snapshots are removed, as in Kafka.
     fn read_snapshot(
         &mut self,
         disk: &mut dyn Disk,

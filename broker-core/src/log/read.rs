@@ -1,7 +1,8 @@
-//! Reading: whole batches by offset, and records by timestamp.
+//! Reads: batches by offset, and records by timestamp.
 //!
-//! A read stays in one segment and returns the disk's own chunks. At the tail the cache of the last batches gives both
-//! ends; elsewhere the offset index leads to within `index.interval.bytes`, and headers are read from there.
+//! A read stays within one segment and returns the disk's chunks without copying. Near the log end, the tail
+//! cache provides both boundaries. Elsewhere the offset index gives a position within `index.interval.bytes`,
+//! and headers are scanned from there.
 
 use core::ops::Range;
 
@@ -12,12 +13,13 @@ use super::segment::Segment;
 use super::{FetchData, Log, OffsetMetadata, ReadError, TimestampOffset};
 use crate::disk::Disk;
 
-/// A batch is never decompressed to more than a request may have (`socket.request.max.bytes`).
+/// Maximum decompressed size of a batch, equal to the maximum request size (`socket.request.max.bytes`).
 const DECOMPRESSED_LIMIT: usize = 100 << 20;
 
 impl Log {
-    /// Reads whole batches from `offset`, of one segment, that lie below `up_to`, at most `max_bytes`; with `min_one`
-    /// the first batch comes whatever its size. Nothing to read is no error, an offset outside of the log is one.
+    /// Reads up to `max_bytes` of complete batches in `offset..up_to` from one segment. With `min_one`, the
+    /// first batch is returned regardless of its size. An empty result is not an error, but an offset outside
+    /// of the log is.
     pub fn read(
         &self,
         disk: &mut dyn Disk,
@@ -31,7 +33,7 @@ impl Log {
         Ok(FetchData { records, start })
     }
 
-    /// The same into a rope of the caller; where the read begins.
+    /// Like [`Log::read`], but appends to `records`. Returns the location of the start offset.
     #[inline]
     pub fn read_into(
         &self,
@@ -41,7 +43,7 @@ impl Log {
         min_one: bool,
         records: &mut Rope,
     ) -> Result<OffsetMetadata, ReadError> {
-        // Who keeps up asks for the last batch.
+        // Fast path: a reader that keeps up requests exactly the last batch.
         let (active, offset) = (self.active(), offsets.start);
         if let Some(last) = self.tail.last_from(offset)
             && (last.segment_base, last.end()) == (active.base, active.size)
@@ -82,12 +84,12 @@ impl Log {
         Ok(start)
     }
 
-    /// Where an offset between log start and log end lies.
+    /// Returns the location of an offset between the log start and end offsets.
     pub fn offset_metadata(&self, disk: &mut dyn Disk, offset: i64) -> Result<OffsetMetadata, ReadError> {
         self.locate(disk, offset).map(|(metadata, _)| metadata)
     }
 
-    /// Where the log ends.
+    /// Returns the location of the log end offset.
     pub fn end_metadata(&self) -> OffsetMetadata {
         let active = self.active();
         OffsetMetadata { offset: self.next_offset, segment_base: active.base, position: active.size }
@@ -102,7 +104,7 @@ impl Log {
         self.segments.partition_point(|s| s.base <= offset).saturating_sub(1)
     }
 
-    /// Where an offset lies, and the batch there; at the log's end there is none.
+    /// Returns the location of an offset and the batch that contains it. At the log end there is no batch.
     fn locate(&self, disk: &mut dyn Disk, offset: i64) -> Result<(OffsetMetadata, Option<Found>), ReadError> {
         if offset < self.log_start_offset || offset > self.next_offset {
             return Err(ReadError::OffsetOutOfRange {
@@ -118,7 +120,7 @@ impl Log {
             let start = OffsetMetadata { offset, segment_base: hit.segment_base, position: hit.position };
             return Ok((start, Some(Found { last_offset: hit.last_offset, size: hit.size })));
         }
-        // What compaction has removed leaves gaps: then the next segment's first batch is the one.
+        // Compaction leaves gaps, so the batch may be the first of a later segment.
         for segment in &self.segments[self.segment_of(offset)..] {
             if let Some((position, header)) = segment.find(disk, offset)? {
                 let start = OffsetMetadata { offset, segment_base: segment.base, position };
@@ -129,8 +131,8 @@ impl Log {
         Ok((OffsetMetadata { offset, ..self.end_metadata() }, None))
     }
 
-    /// The end of the last whole batch at or behind `start` that ends by `limit` and lies below `up_to`; `start` if
-    /// there is none.
+    /// Returns the end position of the last complete batch from `start` on that ends by `limit` and is below
+    /// `up_to`, or `start` if there is none.
     fn end_before(
         &self,
         disk: &mut dyn Disk,
@@ -161,7 +163,7 @@ impl Log {
             beyond
         };
         match segment.scan(disk, end, |header| step(&mut end, header)) {
-            // A damaged index: go through the batches from the start of the read.
+            // The index is corrupt, so scan from the start of the read.
             Err(ReadError::Corrupt { .. }) if end > start => {
                 end = start;
                 segment.scan(disk, start, |header| step(&mut end, header))?;
@@ -173,7 +175,7 @@ impl Log {
         Ok(end)
     }
 
-    /// The first record with a timestamp of at least `timestamp` that lies below `up_to`.
+    /// Returns the first record below `up_to` with a timestamp of at least `timestamp`.
     pub fn offset_for_timestamp(
         &self,
         disk: &mut dyn Disk,

@@ -13,29 +13,29 @@ use super::txn_index::TxnIndex;
 use super::{LogConfig, LogError, ReadError};
 use crate::disk::{Disk, DiskError, FileId, Ticket};
 
-/// A path in a log's directory: `DIR/00000000000000000042.log`.
+/// Returns the path of a segment file, for example `DIR/00000000000000000042.log`.
 pub(super) fn path(dir: &str, base: i64, ext: &str) -> String {
     let mut path = String::with_capacity(dir.len() + ext.len() + 22);
     path.extend([dir, "/"]);
     // Formatting pads one zero at a time, and a cluster with groups opens hundreds of logs.
     path.push_str(&"0000000000000000000"[base.checked_ilog10().unwrap_or(0) as usize..]);
-    write!(path, "{base}.{ext}").expect("a string takes everything");
+    write!(path, "{base}.{ext}").expect("writing to a String cannot fail");
     path
 }
 
-/// Names the file in a disk's error.
+/// Returns a closure that adds `path` to a disk error.
 pub(super) fn at(path: &str) -> impl FnOnce(DiskError) -> LogError + '_ {
     move |error| LogError::Disk { path: path.into(), error }
 }
 
-/// A jitter below `most`, another one for each segment and each replica. A log has no chance of its own, so it is
-/// drawn from where and when the segment was opened, to the nanosecond.
+/// Returns a jitter below `max` that differs for each segment and replica. A log has no RNG, so this hashes
+/// the segment's path and the time, in nanoseconds, at which it was opened.
 fn draw_jitter(dir: &str, base: i64, most: i64, now: Now) -> i64 {
     if most <= 0 {
         return 0;
     }
     let bytes = dir.bytes().chain(base.to_le_bytes()).chain(now.mono.0.to_le_bytes());
-    // FNV-1a, and its high half, which is mixed better.
+    // FNV-1a. The high half of the hash is better mixed.
     let hash = bytes.fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
         (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
     });
@@ -51,20 +51,20 @@ pub(super) struct Segment {
     pub offsets: OffsetIndex,
     pub times: TimeIndex,
     pub txns: TxnIndex,
-    /// The largest timestamp so far with the last offset of its batch; read from the time index at first.
+    /// Largest timestamp so far and the last offset of its batch. Initialized from the time index.
     pub max_timestamp: TimeEntry,
-    /// The largest timestamp of the first batch, once it is known: segments roll by age from here.
+    /// Largest timestamp of the first batch, once known. Time-based rolling is measured from it.
     first_timestamp: Option<i64>,
-    /// How much sooner than `segment.ms` it rolls.
+    /// Subtracted from `segment.ms` for this segment.
     jitter_ms: i64,
     pub created_ms: i64,
     pub modified_ms: i64,
     since_index_entry: u32,
-    /// Written or cut since the last sync was begun.
+    /// True if modified since the last sync started.
     dirty: bool,
 }
 
-/// What rolls a segment when it is about to be appended to.
+/// Properties of an append that determine whether the segment rolls first.
 pub(super) struct RollParams {
     pub now_ms: i64,
     pub bytes: usize,
@@ -73,7 +73,8 @@ pub(super) struct RollParams {
 }
 
 impl Segment {
-    /// Opens the files, making those that are missing; a transaction index is made with its first entry.
+    /// Opens the segment's files and creates missing ones. The transaction index is created with its first
+    /// entry.
     pub fn open(
         disk: &mut dyn Disk,
         dir: &str,
@@ -87,8 +88,8 @@ impl Segment {
         Ok(segment)
     }
 
-    /// The same with a suffix behind each name, as of a segment that is being written by the cleaner; without a
-    /// transaction index.
+    /// Like [`Segment::open`], but with `suffix` added to each file name and without a transaction index.
+    /// Used for segments that the cleaner writes.
     pub fn open_as(
         disk: &mut dyn Disk,
         dir: &str,
@@ -101,7 +102,7 @@ impl Segment {
         let log = disk.open(&log_path, true).map_err(at(&log_path))?;
         let len = disk.len(log).map_err(at(&log_path))?;
         let size = u32::try_from(len).ok().filter(|&size| size <= i32::MAX as u32).ok_or_else(|| {
-            LogError::Malformed { path: log_path.clone(), why: alloc::format!("a segment of {len} bytes") }
+            LogError::Malformed { path: log_path.clone(), why: alloc::format!("the segment has {len} bytes, which exceeds 2 GiB") }
         })?;
         let index_path = path(dir, base, "index");
         let offsets = OffsetIndex::open(disk, &index_path, base).map_err(at(&index_path))?;
@@ -124,7 +125,7 @@ impl Segment {
         })
     }
 
-    /// The files that belong to a segment.
+    /// Returns the extensions of all files that belong to a segment.
     pub fn extensions() -> [&'static str; 5] {
         ["log", "index", "timeindex", "txnindex", "snapshot"]
     }
@@ -136,7 +137,7 @@ impl Segment {
         self.txns.close(disk);
     }
 
-    /// Whether it must make place for a new one before this append.
+    /// Returns true if a new segment must be started before this append.
     #[inline(always)]
     pub fn should_roll(
         &mut self,
@@ -169,7 +170,7 @@ impl Segment {
         })
     }
 
-    /// The largest timestamp of its first batch; `None` while it is empty.
+    /// Returns the largest timestamp of the first batch, or `None` if the segment is empty.
     #[inline]
     pub fn first_timestamp(&mut self, disk: &mut dyn Disk) -> Result<Option<i64>, DiskError> {
         if self.first_timestamp.is_none() && self.size > 0 {
@@ -178,12 +179,13 @@ impl Segment {
         Ok(self.first_timestamp)
     }
 
-    /// Of a segment of the cleaner, which appends many batches at once.
+    /// Clears the cached first timestamp. Needed for cleaned segments, which get many batches per append.
     pub fn forget_first_timestamp(&mut self) {
         self.first_timestamp = None;
     }
 
-    /// Appends batches, and index entries before each batch that is more than `index.interval.bytes` behind the last.
+    /// Appends batches. Adds index entries for each batch that is more than `index.interval.bytes` past the
+    /// last entry.
     #[inline(always)]
     pub fn append(
         &mut self,
@@ -208,7 +210,7 @@ impl Segment {
         Ok(())
     }
 
-    /// Takes a batch into the time stamps and, when one is due, adds an entry to both indexes.
+    /// Updates the largest timestamp and, if an entry is due, appends to both indexes.
     #[inline(always)]
     pub fn index(
         &mut self,
@@ -229,12 +231,12 @@ impl Segment {
         Ok(())
     }
 
-    /// Another segment takes over, or the log closes: the time index ends with the largest timestamp.
+    /// Appends the largest timestamp to the time index. Called on roll and on close.
     pub fn become_inactive(&mut self, disk: &mut dyn Disk) -> Result<(), DiskError> {
         self.times.maybe_append(disk, self.max_timestamp)
     }
 
-    /// The header of the batch at a position, which lies whole in the file.
+    /// Reads the header of the batch at `position`, and checks that the file contains the complete batch.
     #[inline(never)]
     pub fn header_at(
         &self,
@@ -253,11 +255,11 @@ impl Segment {
         }))
     }
 
-    /// The first batch that reaches to `offset`, with its position; `None` when all lie below.
+    /// Returns the first batch whose last offset is at least `offset`, with its position.
     pub fn find(&self, disk: &mut dyn Disk, offset: i64) -> Result<Option<(u32, BatchHeader)>, ReadError> {
         let start = self.offsets.lookup(disk, offset).map_err(ReadError::Disk)?.position;
         match self.scan(disk, start, |header| header.last_offset() >= offset) {
-            // The index points to where no batch begins: it is damaged, the log need not be.
+            // The index entry does not point to a batch. The index is corrupt, but the log may be intact.
             Err(ReadError::Corrupt { .. }) if start > 0 => {
                 self.scan(disk, 0, |header| header.last_offset() >= offset)
             }
@@ -265,7 +267,7 @@ impl Segment {
         }
     }
 
-    /// The first batch from `position` on that is `wanted`.
+    /// Returns the first batch from `position` on that satisfies `predicate`.
     pub fn scan(
         &self,
         disk: &mut dyn Disk,
@@ -288,7 +290,7 @@ impl Segment {
         Ok(None)
     }
 
-    /// Cuts the batch that reaches to `offset` and all behind it. The bytes that went.
+    /// Removes the batch that contains `offset` and all later ones. Returns the number of bytes removed.
     pub fn truncate_to(&mut self, disk: &mut dyn Disk, offset: i64, now_ms: i64) -> Result<u32, ReadError> {
         let position = match self.find(disk, offset)? {
             Some((position, _)) => position,
@@ -304,7 +306,7 @@ impl Segment {
         Ok(cut)
     }
 
-    /// Cuts the file at a position.
+    /// Truncates the log file at a byte position.
     pub fn cut_at(&mut self, disk: &mut dyn Disk, position: u32, now_ms: i64) -> Result<(), DiskError> {
         if position < self.size {
             self.dirty = true;
@@ -319,7 +321,7 @@ impl Segment {
         Ok(())
     }
 
-    /// The largest timestamp: the time index knows it up to its last entry, the batches behind are read.
+    /// Computes the largest timestamp from the last time index entry and the batches after it.
     fn largest_timestamp(&self, disk: &mut dyn Disk) -> Result<TimeEntry, ReadError> {
         let mut largest = self.times.last();
         let start = self.offsets.lookup(disk, largest.offset).map_err(ReadError::Disk)?.position;
@@ -342,12 +344,13 @@ impl Segment {
         Ok(())
     }
 
-    /// Opening a segment begins a new index interval, also when its indexes were just rebuilt.
+    /// Starts a new index interval, as opening a segment does even if its indexes were just rebuilt.
     pub fn begin_index_interval(&mut self) {
         self.since_index_entry = 0;
     }
 
-    /// A process before this one may have written without syncing: the page cache is not the medium.
+    /// Marks all files as needing a sync, since a previous process may have left unsynced writes in the page
+    /// cache.
     pub fn mark_dirty(&mut self) {
         self.dirty = true;
         self.offsets.mark_dirty();
@@ -355,12 +358,12 @@ impl Segment {
         self.txns.mark_dirty();
     }
 
-    /// The timestamp that retention goes by: the largest of a record, else when the file was last written.
+    /// Returns the timestamp used for retention: the largest record timestamp, or else the modification time.
     pub fn retention_timestamp(&self) -> i64 {
         if self.max_timestamp.timestamp >= 0 { self.max_timestamp.timestamp } else { self.modified_ms }
     }
 
-    /// Begins a sync of each file that was written since its last one.
+    /// Starts a sync of each file that was modified since its last sync.
     pub fn sync(&mut self, disk: &mut dyn Disk, mut issue: impl FnMut(Ticket)) {
         if core::mem::take(&mut self.dirty) {
             issue(disk.sync(self.log));

@@ -1,13 +1,13 @@
-//! Where the last batches of a log lie, so that reading at its tail needs neither index nor disk.
+//! Cache of the positions of a log's last batches, so that reads at the tail need no index lookup or scan.
 
 use alloc::collections::VecDeque;
 
 use super::batch::BatchMeta;
 
-/// Reads near the end are by far the most frequent; this many batches back they are found in memory.
+/// Number of batches cached. Reads near the log end are by far the most frequent.
 const CAPACITY: usize = 128;
 
-/// A batch and where it lies.
+/// Offsets and file position of a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct TailBatch {
     pub segment_base: i64,
@@ -47,27 +47,28 @@ impl Tail {
         self.batches.clear();
     }
 
-    /// Forgets batches that reach to `offset` or beyond.
+    /// Removes batches whose last offset is at least `offset`.
     pub fn truncate_to(&mut self, offset: i64) {
         while self.batches.back().is_some_and(|last| last.last_offset >= offset) {
             self.batches.pop_back();
         }
     }
 
-    /// Forgets batches of segments below `segment_base`.
+    /// Removes batches of segments below `segment_base`.
     pub fn drop_below(&mut self, segment_base: i64) {
         while self.batches.front().is_some_and(|first| first.segment_base < segment_base) {
             self.batches.pop_front();
         }
     }
 
-    /// The last batch, if it begins at `offset`.
+    /// Returns the last batch if it starts at `offset`.
     #[inline]
     pub fn last_from(&self, offset: i64) -> Option<&TailBatch> {
         self.batches.back().filter(|last| last.base_offset == offset)
     }
 
-    /// The first batch that reaches to `offset`, if this cache knows it for certain.
+    /// Returns the first batch whose last offset is at least `offset`, or `None` if the offset is outside of
+    /// the cache.
     pub fn find(&self, offset: i64) -> Option<TailBatch> {
         if offset < self.batches.front()?.base_offset {
             return None;
@@ -76,8 +77,8 @@ impl Tail {
         self.batches.get(i).copied()
     }
 
-    /// The end, in its segment's file, of the last whole batch that ends at or before `limit` and lies below `up_to`;
-    /// `None` if this cache does not reach back to there.
+    /// Returns the end position of the last batch in the segment that ends by `limit` and is below `up_to`,
+    /// or `None` if the cache does not go back that far.
     pub fn end_before(&self, segment_base: i64, limit: u32, up_to: i64) -> Option<u32> {
         let after = self
             .batches

@@ -1,8 +1,9 @@
-//! The transaction index of a segment: which of the transactions whose marker lies in it were aborted.
+//! The transaction index of a segment, which lists the transactions whose abort marker is in that segment.
 //!
-//! `.txnindex`: entries of 34 bytes in the order of the markers' offsets: version, producer id, first offset, last offset
-//! (the marker's), last stable offset once the transaction had ended. The file is made with the first entry. Readers of
-//! committed transactions are told those entries that concern what they read. Follows Kafka's `TransactionIndex`.
+//! A `.txnindex` file has 34-byte entries ordered by marker offset: version, producer id, first offset, last
+//! offset (the marker's), and the last stable offset after the abort. The file is created with its first
+//! entry. Fetch responses to `read_committed` consumers include the entries that overlap the fetched range.
+//! Follows Kafka's `TransactionIndex`.
 
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -16,7 +17,7 @@ use crate::disk::{Disk, DiskError, FileId, Ticket};
 const ENTRY: usize = 34;
 const VERSION: i16 = 0;
 
-/// The aborted transactions of one segment; in memory too, since they are few.
+/// The aborted transactions of one segment. There are few, so they are also kept in memory.
 #[derive(Clone, Debug, Default)]
 pub(super) struct TxnIndex {
     file: Option<FileId>,
@@ -26,7 +27,8 @@ pub(super) struct TxnIndex {
 }
 
 impl TxnIndex {
-    /// Reads the index of a segment, if it has one. What does not fit together ends it: recovery writes it anew.
+    /// Reads the index of a segment, if it has one. Truncates it at the first inconsistent entry; recovery
+    /// rebuilds it.
     pub fn open(disk: &mut dyn Disk, dir: &str, base: i64) -> Result<TxnIndex, LogError> {
         let path = path(dir, base, "txnindex");
         let bytes = match disk.read_file(&path) {
@@ -48,12 +50,12 @@ impl TxnIndex {
         Ok(index)
     }
 
-    /// Writes the index of a segment that the cleaner has made; no file without an entry.
+    /// Writes the index of a cleaned segment. Creates no file if there are no entries.
     pub fn write(disk: &mut dyn Disk, path: &str, entries: Vec<AbortedTxn>) -> Result<TxnIndex, DiskError> {
         if entries.is_empty() {
             return Ok(TxnIndex::default());
         }
-        let encode = |txn| encode_versioned(txn, VERSION).expect("an entry has no limits");
+        let encode = |txn| encode_versioned(txn, VERSION).expect("an index entry has only fixed-size fields");
         let bytes: Vec<u8> = entries.iter().flat_map(encode).collect();
         let file = disk.open(path, true)?;
         disk.append(file, &[Bytes::from(bytes)])?;
@@ -64,7 +66,7 @@ impl TxnIndex {
         txn.last_offset >= self.entries.last().map_or(base, |last| last.last_offset.saturating_add(1))
     }
 
-    /// Adds a transaction whose marker lies behind all others; makes the file when there is none.
+    /// Appends a transaction whose marker follows all others. Creates the file if needed.
     pub fn append(
         &mut self,
         disk: &mut dyn Disk,
@@ -72,25 +74,24 @@ impl TxnIndex {
         base: i64,
         txn: AbortedTxn,
     ) -> Result<(), DiskError> {
-        assert!(self.may_follow(&txn, base), "{dir}: aborted transactions ascend by their markers");
+        assert!(self.may_follow(&txn, base), "{dir}: aborted transactions must be appended in marker order");
         let file = match self.file {
             Some(file) => file,
             None => *self.file.insert(disk.open(&path(dir, base, "txnindex"), true)?),
         };
-        let entry = encode_versioned(&txn, VERSION).expect("an entry has no limits");
+        let entry = encode_versioned(&txn, VERSION).expect("an index entry has only fixed-size fields");
         self.dirty = true;
         disk.append(file, &[Bytes::from(entry)])?;
         self.entries.push(txn);
         Ok(())
     }
 
-    /// Drops transactions whose marker lies at `offset` or above.
+    /// Removes transactions whose marker is at or above `offset`.
     pub fn truncate_to(&mut self, disk: &mut dyn Disk, offset: i64) -> Result<(), DiskError> {
         let keep = self.entries.partition_point(|txn| txn.last_offset < offset);
         if keep < self.entries.len() { self.cut(disk, keep) } else { Ok(()) }
     }
 
-    /// Drops all.
     pub fn clear(&mut self, disk: &mut dyn Disk) -> Result<(), DiskError> {
         if self.file.is_some() { self.cut(disk, 0) } else { Ok(()) }
     }
@@ -98,17 +99,17 @@ impl TxnIndex {
     fn cut(&mut self, disk: &mut dyn Disk, keep: usize) -> Result<(), DiskError> {
         self.entries.truncate(keep);
         self.dirty = true;
-        let file = self.file.expect("what is cut has a file");
+        let file = self.file.expect("only an index with a file is truncated");
         disk.truncate(file, (keep * ENTRY) as u64)
     }
 
-    /// All of them, ascending by their markers.
+    /// Returns all entries, ordered by marker offset.
     pub fn entries(&self) -> &[AbortedTxn] {
         &self.entries
     }
 
-    /// Adds to `found` what a reader of the offsets from `from` up to `up_to` must know. Whether that is all: no later
-    /// entry, in this segment or behind it, concerns them.
+    /// Adds the transactions that overlap `from..up_to` to `found`. Returns true if no later entry, in this
+    /// or a later segment, can overlap that range.
     pub fn collect(&self, from: i64, up_to: i64, found: &mut Vec<AbortedTxn>) -> bool {
         let first = self.entries.partition_point(|txn| txn.last_offset < from);
         for txn in &self.entries[first..] {

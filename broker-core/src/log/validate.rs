@@ -1,9 +1,9 @@
-//! What a leader checks of a batch before it appends it, and how it stamps it: Kafka's `LogValidator`.
+//! Validates a batch on the leader and assigns its offset, epoch and timestamps (Kafka's `LogValidator`).
 //!
-//! The usual batch (one, uncompressed or compressed as it should stay, CreateTime) is read once, without an allocation
-//! or a copy: only its first 16 bytes are written anew, the rest is shared if it is large.
-//! Bytes are made only where Kafka makes them
-//! too: another compression, wrong inner offsets, a wrong largest timestamp.
+//! In the common case (a single batch with CreateTime that needs no recompression), validation reads the
+//! batch once without allocating or copying. Only the first 16 bytes are rewritten, and the rest is shared if
+//! it is large. As in Kafka, a batch is re-encoded only for a different codec, wrong inner offsets or a wrong
+//! maximum timestamp.
 
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
@@ -18,16 +18,16 @@ use wire::{CodecError, Codecs, Compression, Rope};
 
 use super::{AppendError, Log, LogConfig, Origin, RecordError, TargetCompression, TimestampType};
 
-/// A batch is never decompressed to more than a request may have (`socket.request.max.bytes`).
+/// Maximum decompressed size of a batch, equal to the maximum request size (`socket.request.max.bytes`).
 const DECOMPRESSED_LIMIT: usize = 100 << 20;
-/// A smaller batch is copied to be stamped: that takes less than to handle two pieces.
+/// Smaller batches are copied when their header is patched, which is cheaper than handling two pieces.
 const SHARED_FROM: usize = 1_024;
-/// So many records at fault are told.
+/// Maximum number of record errors listed in the error message.
 const ERRORS_TOLD: usize = 3;
 
-/// What the batch is checked against.
+/// Context for validating a batch.
 pub(super) struct Validator<'a> {
-    /// Whose name errors give.
+    /// Used for the partition name in error messages.
     pub log: &'a Log,
     pub config: &'a LogConfig,
     pub codecs: &'a dyn Codecs,
@@ -39,7 +39,7 @@ pub(super) struct Validator<'a> {
 /// The bytes of an append.
 pub(super) type Pieces = SmallVec<[Bytes; 2]>;
 
-/// A batch that may be appended.
+/// Summary of a batch that passed validation.
 pub(super) struct Validated {
     pub size: usize,
     pub count: i32,
@@ -47,12 +47,12 @@ pub(super) struct Validated {
     pub crc: u32,
 }
 
-/// What the records of a batch turned out to be.
+/// Result of scanning the records of a batch.
 #[derive(Default)]
 struct Seen {
     count: i32,
     max_timestamp: i64,
-    /// Inner offsets are 0, 1, 2, …: only then does a compressed batch stay as it is.
+    /// True if the inner offsets are 0, 1, 2 and so on. Otherwise a compressed batch must be rebuilt.
     consecutive: bool,
     bad_timestamp: bool,
     errors: Vec<RecordError>,
@@ -77,7 +77,7 @@ impl Validator<'_> {
         let source = header.compression().map_err(|error| self.corrupt(header, error))?;
         let target = match self.config.compression {
             TargetCompression::Producer => source,
-            // Control batches are compressed only if they came so.
+            // Uncompressed control batches stay uncompressed.
             TargetCompression::Fixed { .. } if header.is_control() && source == Compression::None => source,
             TargetCompression::Fixed { codec, .. } => codec,
         };
@@ -150,7 +150,8 @@ impl Validator<'_> {
         Ok(())
     }
 
-    /// What [`Validator::check_records`] says of records that are beyond doubt: their timestamps are judged together.
+    /// Fast path of [`Validator::check_records`] that checks only the oldest and newest timestamp. Returns
+    /// `None` if the full check is needed.
     #[inline(never)]
     fn skim_records(&self, header: &BatchHeader, records: &[u8]) -> Option<Seen> {
         if header.timestamp_type() == wire::batch::TimestampType::LogAppendTime {
@@ -171,7 +172,7 @@ impl Validator<'_> {
     }
 
     fn is_timely(&self, timestamp: i64) -> bool {
-        // Differences of hostile timestamps wrap; in 128 bits they do not.
+        // Use 128 bits, because the difference of extreme timestamps overflows i64.
         let age = i128::from(self.now_ms) - i128::from(timestamp);
         age <= i128::from(self.config.timestamp_before_max_ms)
             && -age <= i128::from(self.config.timestamp_after_max_ms)
@@ -244,8 +245,8 @@ impl Validator<'_> {
         }
     }
 
-    /// Adds the batch to `out` with its offset and leader epoch, and with its timestamps where they must change; its CRC.
-    /// Records are shared, unless they are few.
+    /// Adds the batch to `out` with its offset and leader epoch set, and its timestamps updated if needed.
+    /// Returns the CRC. Record bytes are shared unless the batch is small.
     fn stamp(
         &self,
         header: &BatchHeader,
@@ -260,7 +261,7 @@ impl Validator<'_> {
                 && small.len() < SHARED_FROM
             {
                 let mut whole = Box::<[u8]>::from(&small[..]);
-                let first = whole.first_chunk_mut().expect("it has a header");
+                let first = whole.first_chunk_mut().expect("a validated batch is longer than its header");
                 *first = patch_first_16(first, base_offset, self.leader_epoch);
                 out.push(Bytes::from(whole));
                 return header.crc;
@@ -291,7 +292,7 @@ impl Validator<'_> {
         crc
     }
 
-    /// The batch made anew: compressed otherwise, or with the inner offsets that it should have had.
+    /// Re-encodes the batch with a different codec or with corrected inner offsets.
     #[inline(never)]
     fn rebuild(
         &self,
@@ -329,7 +330,7 @@ impl Validator<'_> {
             ..BatchOptions::default()
         };
         let bytes = builder.finish(self.codecs, &options).map_err(|error| self.corrupt(header, error))?;
-        let crc = BatchHeader::parse(&bytes).expect("just built").crc;
+        let crc = BatchHeader::parse(&bytes).expect("a rebuilt batch has a valid header").crc;
         let size = bytes.len();
         out.push(bytes);
         Ok(Validated { size, count, max_timestamp, crc })

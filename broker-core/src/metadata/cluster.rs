@@ -9,7 +9,7 @@ use wire::sorted::SortedMap;
 
 use super::partition::directory;
 
-/// Where a node listens, as it registered it.
+/// A node's registered listener.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListenerEndpoint {
     /// The listener's name: `PLAINTEXT`, `CONTROLLER`.
@@ -25,14 +25,11 @@ pub struct ListenerEndpoint {
 /// The levels of a feature that a node supports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FeatureRange {
-    /// The lowest level.
     pub min: i16,
-    /// The highest level.
     pub max: i16,
 }
 
 impl FeatureRange {
-    /// Whether a level lies in the range.
     pub fn contains(self, level: i16) -> bool {
         (self.min..=self.max).contains(&level)
     }
@@ -41,32 +38,28 @@ impl FeatureRange {
 /// A broker as the controller registered it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BrokerRegistration {
-    /// Its id.
     pub id: i32,
-    /// Its epoch: given at registration, an offset of the metadata log.
+    /// Broker epoch, assigned at registration from the metadata log offset.
     pub epoch: i64,
-    /// Drawn anew by each process.
+    /// Random id that differs for each process.
     pub incarnation_id: Uuid,
-    /// Where it listens, in the order of the registration.
+    /// Listeners in registration order.
     pub listeners: Vec<ListenerEndpoint>,
-    /// The features that it supports.
     pub features: SortedMap<Arc<str>, FeatureRange>,
-    /// Its rack.
     pub rack: Option<Arc<str>>,
-    /// Whether it is fenced: it leads nothing and is in no ISR.
+    /// A fenced broker leads no partition and is in no ISR.
     pub fenced: bool,
-    /// Whether it shuts down in an orderly way.
     pub in_controlled_shutdown: bool,
-    /// Its online log directories, sorted.
+    /// Online log directories, sorted.
     pub directories: Vec<Uuid>,
-    /// Log directories in which no new replica shall be put; absent from brokers that cannot say it (KIP-1066).
+    /// Log directories that take no new replicas (KIP-1066); `None` for brokers that do not report them.
     pub cordoned_directories: Option<Vec<Uuid>>,
-    /// The offset of the record that registered it: it is caught up once it has replayed up to here.
+    /// Offset of the registration record. The broker is caught up once it has replayed that far.
     pub registration_offset: i64,
 }
 
 impl BrokerRegistration {
-    /// The registration that a record at `offset` states.
+    /// Builds a registration from its record at `offset`.
     pub fn from_record(record: &RegisterBrokerRecord, offset: i64) -> BrokerRegistration {
         let listeners = record.end_points.iter().map(|e| ListenerEndpoint {
             name: Arc::from(&*e.name),
@@ -95,7 +88,6 @@ impl BrokerRegistration {
         }
     }
 
-    /// The record that states this registration.
     pub fn to_record(&self) -> RegisterBrokerRecord {
         let end_points = self.listeners.iter().map(|l| broker::BrokerEndpoint {
             name: (*l.name).into(),
@@ -123,37 +115,33 @@ impl BrokerRegistration {
         }
     }
 
-    /// Whether the broker may lead and be in ISRs: neither fenced nor shutting down.
+    /// Returns true if the broker may lead and be in ISRs: it is neither fenced nor shutting down.
     pub fn is_active(&self) -> bool {
         !self.fenced && !self.in_controlled_shutdown
     }
 
-    /// Whether a replica in this log directory can be served.
+    /// Returns true if a replica in this log directory can be served.
     pub fn has_online_directory(&self, id: Uuid) -> bool {
         directory::is_online(id, &self.directories)
     }
 
-    /// The listener with this name.
     pub fn listener(&self, name: &str) -> Option<&ListenerEndpoint> {
         self.listeners.iter().find(|l| &*l.name == name)
     }
 }
 
-/// A controller as it registered itself with the active one (KIP-919).
+/// A controller's registration with the active controller (KIP-919).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ControllerRegistration {
-    /// Its id.
     pub id: i32,
-    /// Drawn anew by each process.
+    /// Random id that differs for each process.
     pub incarnation_id: Uuid,
-    /// Where it listens.
     pub listeners: Vec<ListenerEndpoint>,
-    /// The features that it supports, in the order of the registration.
+    /// Supported features in registration order.
     pub features: Vec<(Arc<str>, FeatureRange)>,
 }
 
 impl ControllerRegistration {
-    /// The registration that a record states.
     pub fn from_record(record: &RegisterControllerRecord) -> ControllerRegistration {
         let listeners = record.end_points.iter().map(|e| ListenerEndpoint {
             name: Arc::from(&*e.name),
@@ -173,7 +161,6 @@ impl ControllerRegistration {
         }
     }
 
-    /// The record that states this registration.
     pub fn to_record(&self) -> RegisterControllerRecord {
         let end_points = self.listeners.iter().map(|l| controller::ControllerEndpoint {
             name: (*l.name).into(),

@@ -1,14 +1,13 @@
-//! Dynamic configurations: what was set for topics, brokers, the whole cluster, client metrics and groups.
+//! Dynamic configuration of topics, brokers, the cluster, client metrics and groups.
 
 use alloc::sync::Arc;
 use wire::records::ConfigRecord;
 use wire::sorted::SortedMap;
 
-/// What a configuration belongs to. The order is that of Kafka's numbers.
+/// Type of a configuration resource, numbered and ordered as in Kafka.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(i8)]
 pub enum ResourceType {
-    /// A topic.
     Topic = 2,
     /// A broker, or all of them under the empty name.
     Broker = 4,
@@ -16,12 +15,10 @@ pub enum ResourceType {
     BrokerLogger = 8,
     /// A subscription of client metrics (KIP-714).
     ClientMetrics = 16,
-    /// A group.
     Group = 32,
 }
 
 impl ResourceType {
-    /// The type with this number, if there is one.
     pub fn from_id(id: i8) -> Option<ResourceType> {
         Some(match id {
             2 => ResourceType::Topic,
@@ -38,7 +35,7 @@ impl ResourceType {
         self as i8
     }
 
-    /// Kafka's word for it.
+    /// Returns Kafka's name of the type.
     pub fn name(self) -> &'static str {
         match self {
             ResourceType::Topic => "TOPIC",
@@ -50,27 +47,24 @@ impl ResourceType {
     }
 }
 
-/// Something that has configurations.
+/// Identifies a configuration resource.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ConfigKey {
-    /// Its type.
     pub resource_type: ResourceType,
-    /// Its name; for brokers the id in digits, or empty for the default of all brokers.
+    /// For brokers, the decimal id, or empty for the cluster-wide default.
     pub name: Arc<str>,
 }
 
 impl ConfigKey {
-    /// The key of a topic.
     pub fn topic(name: &str) -> ConfigKey {
         ConfigKey { resource_type: ResourceType::Topic, name: Arc::from(name) }
     }
 
-    /// The key of a broker.
     pub fn broker(id: i32) -> ConfigKey {
         ConfigKey { resource_type: ResourceType::Broker, name: Arc::from(alloc::format!("{id}")) }
     }
 
-    /// The key of the default of all brokers.
+    /// Returns the key of the cluster-wide broker default.
     pub fn cluster_default() -> ConfigKey {
         ConfigKey { resource_type: ResourceType::Broker, name: Arc::from("") }
     }
@@ -142,7 +136,7 @@ impl ConfigurationsImage {
         }
     }
 
-    /// Forgets all settings of a topic that was deleted.
+    /// Removes all settings of a deleted topic.
     pub(super) fn remove_topic(&mut self, topic: &str) {
         if let Some(topics) = self.resources.get_mut(&ResourceType::Topic) {
             topics.remove(topic);
@@ -152,7 +146,7 @@ impl ConfigurationsImage {
         }
     }
 
-    /// The records that state all settings.
+    /// Returns the records that recreate all settings.
     pub(super) fn to_records(&self) -> impl Iterator<Item = ConfigRecord> {
         self.resources.iter().flat_map(|(resource_type, names)| {
             names.iter().flat_map(|(resource, settings)| {

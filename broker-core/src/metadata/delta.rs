@@ -1,4 +1,4 @@
-//! What records changed in an image.
+//! The changes that records made to an image.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::sync::Arc;
@@ -8,16 +8,16 @@ use super::configs::ConfigKey;
 use super::partition_set::PartitionSet;
 use super::topics::TopicImage;
 
-/// What changed while records were applied. It says where to look, not what is there: look into the image for that.
+/// Identifies what changed while records were applied. The new values are in the image.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct ImageDelta {
-    /// Everything may have changed: a snapshot was loaded, or a transaction was aborted. The rest is then incomplete.
+    /// True if anything may have changed, because a snapshot was loaded or a transaction was aborted. The
+    /// other fields are then incomplete.
     pub everything: bool,
-    /// Topics that were made.
     pub topics_created: BTreeSet<Uuid>,
-    /// Topics that were deleted, as they were.
+    /// Deleted topics with their last state.
     pub topics_deleted: BTreeMap<Uuid, Arc<TopicImage>>,
-    /// Partitions that were made or changed. Those of deleted topics are not among them.
+    /// Created or changed partitions, excluding those of deleted topics.
     pub partitions: PartitionSet,
     /// Brokers that were registered, changed or unregistered.
     pub brokers: BTreeSet<i32>,
@@ -25,23 +25,20 @@ pub struct ImageDelta {
     pub controllers: BTreeSet<i32>,
     /// Resources whose settings changed.
     pub configs: BTreeSet<ConfigKey>,
-    /// Whether a finalized feature changed.
     pub features: bool,
-    /// Whether quotas of clients changed.
     pub client_quotas: bool,
-    /// Whether ACLs, SCRAM credentials or delegation tokens changed.
+    /// True if ACLs, SCRAM credentials or delegation tokens changed.
     pub security: bool,
-    /// Whether a block of producer ids was given out.
+    /// True if a block of producer ids was allocated.
     pub producer_ids: bool,
 }
 
 impl ImageDelta {
-    /// Whether nothing changed.
     pub fn is_empty(&self) -> bool {
         *self == ImageDelta::default()
     }
 
-    /// Forgets all changes: to use the delta again.
+    /// Resets the delta for reuse.
     pub fn clear(&mut self) {
         *self = ImageDelta::default();
     }

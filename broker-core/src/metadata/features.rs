@@ -1,25 +1,26 @@
-//! The finalized levels of features, `metadata.version` among them.
+//! Finalized feature levels, including `metadata.version`.
 
 use alloc::sync::Arc;
 
 use wire::sorted::SortedMap;
 
-/// Features by name, and what a node of this version (4.3-IV0) supports of them.
+/// Feature names, and the levels that a node of this version (4.3-IV0) supports.
 pub mod feature {
     use super::super::cluster::FeatureRange;
 
-    /// Which records and requests the cluster may use.
+    /// Determines the records and requests that the cluster may use.
     pub const METADATA_VERSION: &str = "metadata.version";
     /// Eligible leader replicas (KIP-966).
     pub const ELIGIBLE_LEADER_REPLICAS: &str = "eligible.leader.replicas.version";
-    /// Dynamic quorums (KIP-853). Its level is in the quorum's own records, never among the finalized features.
+    /// Dynamic quorums (KIP-853). The level is stored in the quorum's control records, never among the
+    /// finalized features.
     pub const KRAFT_VERSION: &str = "kraft.version";
 
     const fn range(min: i16, max: i16) -> FeatureRange {
         FeatureRange { min, max }
     }
 
-    /// What this node supports, in Kafka's order of a controller's registration.
+    /// Supported features, in the order of Kafka's controller registration.
     pub const SUPPORTED: [(&str, FeatureRange); 7] = [
         ("group.version", range(0, 1)),
         (KRAFT_VERSION, range(0, 1)),
@@ -49,7 +50,7 @@ pub struct FeaturesImage {
 }
 
 impl Default for FeaturesImage {
-    /// What a log without any feature record means.
+    /// Returns the features of a log without feature records.
     fn default() -> FeaturesImage {
         FeaturesImage { metadata_version: feature::METADATA_VERSION_MIN, levels: SortedMap::new() }
     }
@@ -69,12 +70,12 @@ impl FeaturesImage {
         }
     }
 
-    /// Whether eligible leader replicas are kept (KIP-966).
+    /// Returns true if eligible leader replicas are enabled (KIP-966).
     pub fn elr_enabled(&self) -> bool {
         self.level(feature::ELIGIBLE_LEADER_REPLICAS) >= 1
     }
 
-    /// All finalized features but `metadata.version`, by name.
+    /// Iterates by name over all finalized features except `metadata.version`.
     pub fn others(&self) -> impl Iterator<Item = (&Arc<str>, i16)> {
         self.levels.iter().map(|(name, &level)| (name, level))
     }

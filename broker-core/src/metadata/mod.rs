@@ -1,14 +1,14 @@
-//! Cluster metadata: the state that the records of `__cluster_metadata-0` add up to.
+//! Cluster metadata: the state built from the records of `__cluster_metadata-0`.
 //!
-//! [`MetadataImage`] is that state. Every node keeps one, made by applying committed records in the order of their
-//! offsets; the active controller keeps another one that is ahead of it by what it has appended and that is not yet
-//! committed. [`ImageDelta`] collects what records changed, so that nobody has to compare images, and
-//! [`MetadataImage::to_records`] turns an image back into the records of a snapshot (KIP-630).
+//! Every node keeps a [`MetadataImage`] by applying committed records in offset order. The active controller
+//! keeps a second one that also includes its uncommitted records. [`ImageDelta`] collects the changes, so
+//! that images need not be compared, and [`MetadataImage::to_records`] turns an image back into the records
+//! of a snapshot (KIP-630).
 //!
-//! An image is a value. Cloning one shares its topics; the first change of a topic after that copies this topic.
+//! Cloning an image is cheap: topics are shared and copied on write.
 //!
 //! Follows Apache Kafka's `metadata` module (`image`, `metadata.PartitionRegistration`,
-//! `metadata.BrokerRegistration`) and KIP-500, KIP-858 (log directories), KIP-868 (transactions of metadata) and
+//! `metadata.BrokerRegistration`) and KIP-500, KIP-858 (log directories), KIP-868 (metadata transactions) and
 //! KIP-966 (eligible leader replicas).
 
 mod cluster;

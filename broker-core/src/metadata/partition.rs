@@ -8,25 +8,25 @@ use wire::records::{PartitionChangeRecord, PartitionRecord};
 use super::SparseReplicas;
 use crate::event::PartitionState;
 
-/// The leader of a partition that has none.
+/// Leader id of a leaderless partition.
 pub const NO_LEADER: i32 = -1;
-/// In a `PartitionChangeRecord`: the leader stays, and so does the leader epoch.
+/// In a `PartitionChangeRecord`: the leader and the leader epoch are unchanged.
 pub const NO_LEADER_CHANGE: i32 = -2;
 
-/// Broker ids, in an order that means something (that of the assignment, or that in which the leader named them).
+/// Broker ids in a significant order: that of the assignment, or of the leader's request.
 pub type Replicas = SmallVec<[i32; 4]>;
 /// Log directory ids, one for each replica.
 pub type Directories = SmallVec<[Uuid; 3]>;
 
-/// Directory ids with a meaning of their own (KIP-858), and what they say of a replica.
+/// Special directory ids (KIP-858).
 pub mod directory {
     use wire::Uuid;
 
-    /// The broker has not yet said in which directory the replica is.
+    /// The broker has not reported the replica's directory yet.
     pub const UNASSIGNED: Uuid = Uuid::ZERO;
-    /// The replica's directory is offline, and its broker forgot which one it was.
+    /// The replica is in an offline directory whose id the broker does not know.
     pub const LOST: Uuid = with_low_byte(1);
-    /// The partition was made before directories had ids.
+    /// The partition was created before directories had ids.
     pub const MIGRATING: Uuid = with_low_byte(2);
 
     const fn with_low_byte(low: u8) -> Uuid {
@@ -35,12 +35,12 @@ pub mod directory {
         Uuid(bytes)
     }
 
-    /// Whether Kafka keeps the id for itself: the first hundred are, and no real directory may have one of them.
+    /// Returns true for the first hundred ids, which Kafka reserves and no real directory may have.
     pub fn is_reserved(id: Uuid) -> bool {
         id.0[..15].iter().all(|&b| b == 0) && id.0[15] < 100
     }
 
-    /// Whether a replica in `id` can be served by a broker whose online directories are `online` (sorted).
+    /// Returns true if a broker with the sorted directories `online` can serve a replica in directory `id`.
     pub fn is_online(id: Uuid, online: &[Uuid]) -> bool {
         if id == UNASSIGNED || id == MIGRATING {
             return true;
@@ -52,12 +52,10 @@ pub mod directory {
     }
 }
 
-/// A partition, by the id of its topic.
+/// A partition identified by topic id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TopicIdPartition {
-    /// The topic.
     pub topic_id: Uuid,
-    /// The partition's number.
     pub partition: i32,
 }
 
@@ -67,15 +65,14 @@ pub enum LeaderRecoveryState {
     /// The leader was elected from the ISR, or has recovered since.
     #[default]
     Recovered,
-    /// The leader was elected uncleanly and has not yet said that it recovered. The ISR is the leader alone.
+    /// The leader was elected uncleanly and has not reported its recovery yet. It is the only ISR member.
     Recovering,
 }
 
 impl LeaderRecoveryState {
-    /// In a change record: the state stays.
+    /// In a change record: the state is unchanged.
     pub const NO_CHANGE: i8 = -1;
 
-    /// The state with this number, if there is one.
     pub fn from_value(value: i8) -> Option<LeaderRecoveryState> {
         match value {
             0 => Some(LeaderRecoveryState::Recovered),
@@ -84,7 +81,7 @@ impl LeaderRecoveryState {
         }
     }
 
-    /// The state's number on the wire.
+    /// Returns the wire value.
     pub fn value(self) -> i8 {
         match self {
             LeaderRecoveryState::Recovered => 0,
@@ -93,42 +90,41 @@ impl LeaderRecoveryState {
     }
 }
 
-/// What the controller knows of a partition.
+/// The controller's state of a partition.
 ///
-/// Invariants: the leader is in the `isr`; `isr` and `elr` have nothing in common; `directories` is as long as
-/// `replicas`; both epochs only grow, and the leader epoch never grows without the partition epoch. `elr` may name a
-/// replica that a reassignment has taken away: it is eligible no more, since only replicas are elected.
+/// Invariants: the leader is in `isr`; `isr` and `elr` are disjoint; `directories` is as long as `replicas`;
+/// both epochs only grow, and the leader epoch never grows without the partition epoch. `elr` may contain a
+/// replica that a reassignment has removed, which is no longer eligible because only replicas are elected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionRegistration {
     /// All replicas, in the order of the assignment: the first is the preferred leader.
     pub replicas: Replicas,
     /// The log directory of each replica.
     pub directories: Directories,
-    /// The replicas that are in sync.
     pub isr: Replicas,
-    /// Replicas that a reassignment takes away.
+    /// Replicas that a reassignment is removing.
     pub removing_replicas: SparseReplicas,
-    /// Replicas that a reassignment adds.
+    /// Replicas that a reassignment is adding.
     pub adding_replicas: SparseReplicas,
     /// Eligible leader replicas: they have everything below the high watermark (KIP-966).
     pub elr: SparseReplicas,
-    /// The last known eligible leader replicas; in 4.x the last leader alone.
+    /// Last known eligible leader replicas. In Kafka 4.x this holds only the last leader.
     pub last_known_elr: SparseReplicas,
     /// The leader, or [`NO_LEADER`].
     pub leader: i32,
     /// Whether the leader has recovered from an unclean election.
     pub leader_recovery_state: LeaderRecoveryState,
-    /// Raised with every election.
+    /// Incremented by every election.
     pub leader_epoch: i32,
-    /// Raised with every change.
+    /// Incremented by every change.
     pub partition_epoch: i32,
 }
 
 impl PartitionRegistration {
-    /// A new partition: led by the first member of its ISR, all epochs 0.
+    /// Creates a partition led by the first member of its ISR, with both epochs 0.
     pub fn created(replicas: Replicas, directories: Directories, isr: Replicas) -> PartitionRegistration {
-        assert!(!isr.is_empty(), "a partition is not made without a leader");
-        assert_eq!(replicas.len(), directories.len(), "one directory for each replica");
+        assert!(!isr.is_empty(), "a new partition needs a non-empty ISR");
+        assert_eq!(replicas.len(), directories.len(), "each replica must have one directory");
         PartitionRegistration {
             leader: isr[0],
             replicas,
@@ -144,7 +140,7 @@ impl PartitionRegistration {
         }
     }
 
-    /// The registration that a record states in full. `None` if the record contradicts itself.
+    /// Builds a registration from its record. Returns `None` if the record is inconsistent.
     #[inline]
     pub fn from_record(record: &PartitionRecord) -> Option<PartitionRegistration> {
         Some(PartitionRegistration {
@@ -162,7 +158,7 @@ impl PartitionRegistration {
         })
     }
 
-    /// The record that states this registration in full. Empty ELR fields are left out, as Kafka leaves them out.
+    /// Converts to a record. Empty ELR fields are omitted, as in Kafka.
     pub fn to_record(&self, id: TopicIdPartition) -> PartitionRecord {
         PartitionRecord {
             partition_id: id.partition,
@@ -181,10 +177,11 @@ impl PartitionRegistration {
         }
     }
 
-    /// The registration after a change. `None` if the record contradicts itself or this registration.
+    /// Returns the registration after a change, or `None` if the record is inconsistent with itself or with
+    /// this registration.
     ///
-    /// Every change raises the partition epoch. One that names a leader raises the leader epoch too, also when it
-    /// names the leader that already leads: that is how a reassignment forces a new epoch.
+    /// Every change bumps the partition epoch. A change that names a leader also bumps the leader epoch, even
+    /// if the leader stays the same: that is how a reassignment forces a new epoch.
     pub fn merge(&self, change: &PartitionChangeRecord) -> Option<PartitionRegistration> {
         let replicas = changed(&change.replicas, &self.replicas);
         let directories = match &change.directories {
@@ -215,7 +212,7 @@ impl PartitionRegistration {
         })
     }
 
-    /// Forgets the eligible leader replicas, as a `ClearElrRecord` asks. Whether there was anything to forget.
+    /// Clears the eligible leader replicas for a `ClearElrRecord`. Returns true if there were any.
     pub fn clear_elr(&mut self) -> bool {
         if self.elr.is_empty() && self.last_known_elr.is_empty() {
             return false;
@@ -226,33 +223,30 @@ impl PartitionRegistration {
         true
     }
 
-    /// Whether the partition has a leader.
     pub fn has_leader(&self) -> bool {
         self.leader != NO_LEADER
     }
 
-    /// The replica that should lead when all is well.
+    /// Returns the first replica of the assignment.
     pub fn preferred_leader(&self) -> i32 {
         self.replicas.first().copied().unwrap_or(NO_LEADER)
     }
 
-    /// Whether the preferred replica leads.
     pub fn has_preferred_leader(&self) -> bool {
         self.leader == self.preferred_leader()
     }
 
-    /// Whether a reassignment is under way.
+    /// Returns true if a reassignment is in progress.
     pub fn is_reassigning(&self) -> bool {
         !self.removing_replicas.is_empty() || !self.adding_replicas.is_empty()
     }
 
-    /// The log directory of a replica.
     pub fn directory_of(&self, broker: i32) -> Option<Uuid> {
         let at = self.replicas.iter().position(|&r| r == broker)?;
         self.directories.get(at).copied()
     }
 
-    /// What events say of the partition.
+    /// Returns the partition's state as reported in events.
     pub fn state(&self) -> PartitionState {
         PartitionState {
             leader: self.leader,
@@ -280,7 +274,8 @@ fn changed(new: &Option<Vec<i32>>, old: &Replicas) -> Replicas {
     new.as_ref().map_or_else(|| old.clone(), |new| Replicas::from_slice(new))
 }
 
-/// The directories of `replicas` replicas: partitions made before directories had ids say none at all.
+/// Returns one directory per replica, or `None` if the counts differ. Partitions created before directories
+/// had ids list none, and get `MIGRATING`.
 #[inline]
 fn checked_directories(ids: &[Uuid], replicas: usize) -> Option<Directories> {
     if ids.is_empty() {
@@ -311,7 +306,7 @@ mod tests {
         assert_eq!((after.leader, after.leader_epoch, after.partition_epoch), (1, 0, 1));
         assert_eq!(after.isr.as_slice(), [1, 2]);
 
-        // Naming the same leader raises the leader epoch.
+        // Naming the same leader bumps the leader epoch.
         change.leader = 1;
         let again = after.merge(&change).unwrap();
         assert_eq!((again.leader, again.leader_epoch, again.partition_epoch), (1, 1, 2));

@@ -1,4 +1,4 @@
-//! A set of partitions that takes all partitions of a new topic without an allocation for each few of them.
+//! A set of partitions that can take all partitions of a new topic in bulk, with few allocations.
 
 use alloc::collections::BTreeMap;
 use wire::Uuid;

@@ -1,13 +1,13 @@
-//! In which version a record is written.
+//! Selection of the version in which a metadata record is written.
 
 use wire::records::MetadataRecord;
 
-/// The version in which a record is written under a level of `metadata.version`.
+/// Returns the version in which a record is written under a `metadata.version` level.
 ///
-/// Most records have one version. A `BrokerRegistrationChangeRecord` is written in the oldest version that can say
-/// what it says, as Kafka's controller does, so that the log reads the same.
+/// Most records have one version. As in Kafka's controller, a `BrokerRegistrationChangeRecord` uses the
+/// oldest version that can express its content, so that the logs are identical.
 pub fn record_version(record: &MetadataRecord, metadata_version: i16) -> i16 {
-    /// Levels of `metadata.version` from which on a record has a newer version.
+    /// The `metadata.version` levels that introduced newer record versions.
     const IV_3_7_IV2: i16 = 17;
     const IV_4_0_IV1: i16 = 23;
     const IV_4_3_IV0: i16 = 30;

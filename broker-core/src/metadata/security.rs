@@ -1,4 +1,4 @@
-//! Quotas of clients, ACLs, SCRAM credentials and delegation tokens: kept record by record.
+//! Client quotas, ACLs, SCRAM credentials and delegation tokens, stored record by record.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -10,14 +10,14 @@ use wire::records::{
 };
 use wire::sorted::SortedMap;
 
-/// Whom a quota limits: pairs of type (`user`, `client-id`, `ip`) and name, `None` for the default; sorted by type.
+/// Entity of a quota: pairs of type (`user`, `client-id`, `ip`) and name (`None` for the default), sorted by
+/// type.
 pub type QuotaEntity = Vec<(Arc<str>, Option<Arc<str>>)>;
 
-/// Quotas of clients (KIP-546): for each entity the quotas by key. Values are the bits of an IEEE 754 double, since
-/// the image does not calculate with them.
+/// Client quotas (KIP-546) by entity and key. Values are stored as the bits of an IEEE 754 double, because
+/// the image does no arithmetic on them.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct ClientQuotasImage {
-    /// The quotas.
     pub entities: SortedMap<QuotaEntity, SortedMap<Arc<str>, u64>>,
 }
 
@@ -58,7 +58,7 @@ impl ClientQuotasImage {
     }
 }
 
-/// ACLs, SCRAM credentials and delegation tokens, as their records state them.
+/// ACLs, SCRAM credentials and delegation tokens, stored as their records.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct SecurityImage {
     /// ACLs by id.

@@ -7,18 +7,15 @@ use wire::sorted::SortedMap;
 
 use super::partition::{PartitionRegistration, TopicIdPartition};
 
-/// A topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TopicImage {
-    /// Its name.
     pub name: Arc<str>,
-    /// Its id: another one when the topic is deleted and made again.
+    /// A recreated topic gets a new id.
     pub id: Uuid,
-    /// Its partitions by number.
     pub partitions: SortedMap<i32, PartitionRegistration>,
 }
 
-/// All topics, by id and by name. A clone shares them; a topic is copied when it changes after that.
+/// All topics, by id and by name. Clones share the topics, which are copied on write.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct TopicsImage {
     by_id: BTreeMap<Uuid, Arc<TopicImage>>,
@@ -26,32 +23,26 @@ pub struct TopicsImage {
 }
 
 impl TopicsImage {
-    /// How many topics there are.
     pub fn len(&self) -> usize {
         self.by_id.len()
     }
 
-    /// Whether there is no topic.
     pub fn is_empty(&self) -> bool {
         self.by_id.is_empty()
     }
 
-    /// A topic by its id.
     pub fn topic(&self, id: Uuid) -> Option<&Arc<TopicImage>> {
         self.by_id.get(&id)
     }
 
-    /// A topic by its name.
     pub fn topic_named(&self, name: &str) -> Option<&Arc<TopicImage>> {
         self.by_id.get(self.by_name.get(name)?)
     }
 
-    /// A topic's id by its name.
     pub fn id_of(&self, name: &str) -> Option<Uuid> {
         self.by_name.get(name).copied()
     }
 
-    /// A partition by its topic's id.
     pub fn partition(&self, id: TopicIdPartition) -> Option<&PartitionRegistration> {
         self.by_id.get(&id.topic_id)?.partitions.get(&id.partition)
     }
@@ -63,17 +54,17 @@ impl TopicsImage {
 
     /// All topics in the order of their names.
     pub fn iter_by_name(&self) -> impl Iterator<Item = &Arc<TopicImage>> {
-        self.by_name.values().map(|id| self.by_id.get(id).expect("every name has its topic"))
+        self.by_name.values().map(|id| self.by_id.get(id).expect("every id in by_name is also in by_id"))
     }
 
-    /// Topics from a name on, in the order of their names: for answers that are given in pages.
+    /// Iterates over the topics in name order starting at `name`, for paginated responses.
     pub fn iter_by_name_from<'a>(
         &'a self,
         name: &str,
     ) -> impl Iterator<Item = &'a Arc<TopicImage>> + use<'a> {
         use core::ops::Bound::{Included, Unbounded};
         let names = self.by_name.range::<str, _>((Included(name), Unbounded));
-        names.map(|(_, id)| self.by_id.get(id).expect("every name has its topic"))
+        names.map(|(_, id)| self.by_id.get(id).expect("every id in by_name is also in by_id"))
     }
 
     pub(super) fn insert(&mut self, topic: TopicImage) {

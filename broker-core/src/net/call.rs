@@ -1,4 +1,4 @@
-//! Requests of the node to its peers: to whom, on which connection, for which mechanism, and what becomes of them.
+//! Outbound requests: destination, connection class, originating component and outcome.
 
 use wire::Rope;
 use wire::drive::ConnError;
@@ -12,7 +12,8 @@ pub use crate::api::forward::ForwardCall;
 
 pub use crate::coordinator::transaction::TransactionCall;
 
-/// Another node. The net knows its endpoint: of voters from the configuration, of brokers from the metadata image.
+/// Another node. Endpoints of voters come from the configuration, and those of brokers from the metadata
+/// image.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Peer {
     /// A broker, at its inter-broker listener.
@@ -21,8 +22,8 @@ pub enum Peer {
     Controller(i32),
 }
 
-/// Requests of different classes to one peer travel on connections of their own, as Kafka's do, so that none of them
-/// waits behind another.
+/// Class of an outbound connection. As in Kafka, each class has its own connection to a peer, which avoids
+/// head-of-line blocking between classes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ConnClass {
     /// The quorum (`KafkaNetworkChannel`).
@@ -33,37 +34,35 @@ pub enum ConnClass {
     AlterPartition,
     /// Registration and heartbeats (`BrokerLifecycleManager`).
     Lifecycle,
-    /// Clients' requests on their way to the active controller (`ForwardingManager`), and requests for producer ids.
+    /// Client requests forwarded to the active controller (`ForwardingManager`), and requests for producer
+    /// ids.
     Forwarding,
     /// Verification of transactions with their coordinators (`AddPartitionsToTxnManager`).
     Verification,
-    /// Markers of transactions that end (`TransactionMarkerChannelManager`).
+    /// Transaction markers (`TransactionMarkerChannelManager`).
     Markers,
 }
 
-/// Whose request it is, with what its owner keeps of it.
+/// The component that sent a request, with the state that it needs to handle the outcome.
 #[derive(Clone, Debug)]
 pub enum Call {
-    /// The quorum's.
     Raft(RaftCall),
-    /// A replica fetcher's.
     Fetcher(FetchCall),
-    /// The AlterPartition manager's.
     AlterPartition(AlterPartitionCall),
-    /// The broker's or controller's registration and heartbeats.
+    /// Registration or heartbeat of a broker or controller.
     Lifecycle(LifecycleCall),
-    /// A client's, passed on to the active controller.
+    /// A client request forwarded to the active controller.
     Forward(ForwardCall),
-    /// The broker's, for a block of producer ids.
+    /// A broker's request for a block of producer ids.
     AllocateProducerIds,
-    /// A partition leader's, who verifies a transaction with its coordinator.
+    /// A partition leader's verification of a transaction with its coordinator.
     Verify(VerifyCall),
-    /// A transaction coordinator's, who ends transactions in partitions.
+    /// A transaction coordinator's request to write markers.
     Transaction(TransactionCall),
 }
 
 impl Call {
-    /// The class of connection it travels on.
+    /// Returns the class of connection that carries this request.
     pub fn class(&self) -> ConnClass {
         match self {
             Call::Raft(_) => ConnClass::Raft,
@@ -77,18 +76,19 @@ impl Call {
     }
 }
 
-/// What became of a request. Its owner hears it exactly once, unless the node stops first.
+/// Outcome of a request. It is delivered to the sender exactly once, unless the node stops first.
 #[derive(Clone, Debug)]
 pub enum CallOutcome {
-    /// It was answered: decode `body` at `version`.
+    /// A response arrived. Decode `body` with `version`.
     Answered {
         /// The response after its header.
         body: Rope,
-        /// The version of the request, hence of the response.
+        /// API version of the request and the response.
         version: i16,
     },
-    /// No answer came within its time. Its connection was closed.
+    /// The request timed out, and its connection was closed.
     TimedOut,
-    /// The connection could not be made, or broke, before the answer came. The request may have been handled.
+    /// The connection failed or was lost before the response arrived. The peer may still have handled the
+    /// request.
     Disconnected(ConnError),
 }

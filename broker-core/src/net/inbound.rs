@@ -1,13 +1,13 @@
-//! A connection that somebody made to this node.
+//! State of an inbound connection.
 //!
-//! One request at a time is handled, as Kafka mutes a channel from the moment a request is read until its answer is on
-//! its way. What arrives meanwhile waits in a short queue; the driver is asked to pause when the queue is full, or when
-//! the peer does not read its answers. A client that went over a quota stays muted after its answer for as long as it was
-//! told to wait.
+//! Requests are handled one at a time, as in Kafka, which mutes a channel from reading a request until
+//! sending its response. Frames that arrive in the meantime wait in a short queue. The driver is asked to
+//! pause when the queue is full or the peer does not read its responses. If a client exceeds a quota, its
+//! connection stays muted for the throttle time after the response.
 //!
-//! What a client had sent before it went is handled all the same, as Kafka reads a socket to its end: a producer with acks=0
-//! does not wait for anything before it closes. The first answer to somebody who has gone seems to leave, the second one
-//! fails, and then Kafka drops what is left.
+//! Requests that a client sent before disconnecting are still handled, because Kafka reads a socket to its
+//! end and a producer with acks=0 closes without waiting. The first response to a disconnected peer appears
+//! to succeed and the second fails, at which point Kafka drops the remaining requests.
 
 use alloc::collections::VecDeque;
 use alloc::string::String;
@@ -18,45 +18,45 @@ use wire::drive::{ConnId, Instant};
 
 use crate::io::{Listener, Output, Outputs};
 
-/// So many requests may wait behind the one being handled.
+/// Number of queued requests at which the connection is paused.
 const MAX_QUEUED: usize = 16;
-/// So many bytes may wait behind it.
+/// Number of queued bytes at which the connection is paused.
 const MAX_QUEUED_BYTES: usize = 1 << 20;
-/// More than this unsent in the driver, and no further request is taken.
+/// Backpressure starts, and no more requests are taken, above this number of unsent bytes in the driver.
 const JAMMED: usize = 256 << 10;
-/// Not more than this, and requests are taken again.
+/// Backpressure ends at or below this number of unsent bytes.
 const FREED: usize = 64 << 10;
 
-const _: () = assert!(FREED < JAMMED, "a connection must not flap between the two");
+const _: () = assert!(FREED < JAMMED, "the thresholds need a gap, or backpressure would flap");
 
 #[derive(Clone)]
 pub(super) struct Inbound {
     listener: Listener,
     peer: String,
-    /// A request is being handled.
+    /// True while a request is being handled.
     muted: bool,
-    /// Its answers jam.
+    /// True while unsent responses apply backpressure.
     jammed: bool,
-    /// The driver was asked not to deliver.
+    /// True if the driver was asked to stop delivering frames.
     paused: bool,
-    /// The peer has gone: it is answered no more.
+    /// True if the peer has disconnected. No more responses are sent.
     gone: bool,
-    /// An answer to it has got lost since.
+    /// True if a response has been dropped since the peer disconnected.
     lost_answer: bool,
     queue: VecDeque<Rope>,
     queued_bytes: usize,
     last_active: Instant,
-    /// Who sent the request being handled; only kept while quotas are measured.
+    /// Sender of the current request. Recorded only while quotas are enabled.
     client: Option<Client>,
-    /// The request being handled leaves the connection muted until then.
+    /// Time until which the connection stays muted after the current request.
     throttled_until: Option<Instant>,
 }
 
-/// What quotas want to know of a request.
+/// Client id and size of a request, for quota accounting.
 #[derive(Clone)]
 pub(super) struct Client {
     pub id: Arc<str>,
-    /// Header and body.
+    /// Size of header and body.
     pub request_bytes: usize,
 }
 
@@ -86,31 +86,32 @@ impl Inbound {
         &self.peer
     }
 
-    /// When something last came over it; absent while a request is being handled, since it is not idle then.
+    /// Returns the time of the last frame, or `None` while a request is being handled, since the connection
+    /// is not idle then.
     pub(super) fn last_active(&self) -> Option<Instant> {
         (!self.muted && !self.gone).then_some(self.last_active)
     }
 
-    /// The peer has gone. Whether something that it sent still waits for its turn.
+    /// Marks the peer as disconnected. Returns true if requests are still queued.
     pub(super) fn leave(&mut self) -> bool {
         (self.gone, self.jammed, self.paused) = (true, false, false);
         !self.queue.is_empty()
     }
 
-    /// An answer cannot reach the peer. What it still has sent counts no more if that was noticed.
+    /// Drops a response to a disconnected peer. The second drop counts as a failed write and discards the
+    /// queued requests.
     pub(super) fn lose_answer(&mut self) {
         if core::mem::replace(&mut self.lost_answer, true) {
             self.queue.clear();
         }
     }
 
-    /// Whether the peer has gone.
     #[inline]
     pub(super) fn is_gone(&self) -> bool {
         self.gone
     }
 
-    /// A frame arrived: whether it can be handled now. If not, it is taken away.
+    /// Returns true if `frame` can be handled now. Otherwise moves it into the queue.
     #[inline(always)]
     pub(super) fn arrived(
         &mut self,
@@ -138,7 +139,7 @@ impl Inbound {
         }
     }
 
-    /// Who sent the request that is about to be handled, and how large it is.
+    /// Records the client id and size of the request that is about to be handled.
     pub(super) fn note_client(&mut self, id: &str, request_bytes: usize) {
         match &mut self.client {
             Some(client) if *client.id == *id => client.request_bytes = request_bytes,
@@ -146,33 +147,33 @@ impl Inbound {
         }
     }
 
-    /// Who sent the request being handled; absent if nobody noted it.
+    /// Returns the sender of the current request, if it was recorded.
     pub(super) fn client(&self) -> Option<&Client> {
         self.client.as_ref()
     }
 
-    /// Nothing further is taken until then, but for the answer to the request being handled.
+    /// Keeps the connection muted until `until`. The response to the current request is still sent.
     pub(super) fn throttle(&mut self, until: Instant) {
-        assert!(self.muted, "the channel of {} is throttled by a request that is being handled", self.peer);
+        assert!(self.muted, "the channel of {} is throttled without a request in progress", self.peer);
         self.throttled_until = self.throttled_until.max(Some(until));
     }
 
-    /// Until when it stays muted after its answer.
+    /// Returns the time until which the connection stays muted after the response.
     #[inline]
     pub(super) fn throttled_until(&self) -> Option<Instant> {
         self.throttled_until
     }
 
-    /// The time that its client had to wait is over. Whether the next one is there and may be taken.
+    /// Ends throttling. Returns true if a queued request can be handled now.
     pub(super) fn end_throttle(&mut self) -> bool {
         assert!(self.throttled_until.take().is_some(), "the channel of {} is not throttled", self.peer);
         self.unmute()
     }
 
-    /// The request being handled is answered. Whether the next one is there and may be taken.
+    /// Completes the current request. Returns true if a queued request can be handled now.
     #[inline]
     pub(super) fn unmute(&mut self) -> bool {
-        assert!(self.muted, "a request from {} is answered twice", self.peer);
+        assert!(self.muted, "a request from {} got two responses", self.peer);
         self.muted = false;
         self.may_take()
     }
@@ -181,7 +182,7 @@ impl Inbound {
         !self.muted && !self.jammed && !self.queue.is_empty()
     }
 
-    /// Takes the next frame, if its turn has come.
+    /// Takes the next queued frame if it can be handled now.
     pub(super) fn next(&mut self, conn: ConnId, out: &mut Outputs) -> Option<Rope> {
         if !self.may_take() {
             return None;
@@ -196,7 +197,8 @@ impl Inbound {
         Some(frame)
     }
 
-    /// So many bytes of answers still wait in the driver. Whether a frame that waited may be taken now.
+    /// Updates backpressure from the number of unsent response bytes. Returns true if this unblocks a queued
+    /// request.
     pub(super) fn sent(&mut self, conn: ConnId, bytes_left: usize, out: &mut Outputs) -> bool {
         if !self.jammed && bytes_left > JAMMED {
             self.jammed = true;

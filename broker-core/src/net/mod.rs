@@ -1,9 +1,10 @@
-//! The connections of a node: requests in, in order and one at a time; requests out, with their outcomes.
+//! A node's connections. Inbound requests are handled in order, one at a time per connection; outbound
+//! requests are tracked until they have an outcome.
 //!
-//! Inbound connections follow `SocketServer`: while a request of a connection is being handled the connection is
-//! muted, later frames wait in a short queue, and the driver is told to pause when that queue is full or when answers
-//! jam. Outbound connections follow `NetworkClient`: made when first needed, one per peer and [`ConnClass`], kept, with
-//! correlation ids, request time-outs and a growing reconnect backoff.
+//! Inbound connections follow `SocketServer`: a connection is muted while one of its requests is being
+//! handled, later frames wait in a short queue, and the driver is paused when that queue is full or responses
+//! back up. Outbound connections follow `NetworkClient`: there is one per peer and [`ConnClass`], opened on
+//! demand and kept open, with correlation ids, request timeouts and exponential reconnect backoff.
 //!
 //! No work here is proportional to the number of connections, except when a timer is due. The deadline is a lower bound:
 //! it may fire early, never late.
@@ -38,7 +39,7 @@ use crate::quota::clients::ClientQuotas;
 use inbound::Inbound;
 use outbound::Channel;
 
-/// A fixed hasher for connection ids, which are counted up: a multiplication spreads them.
+/// Deterministic hasher for connection ids. They are sequential, so one multiplication spreads them well.
 #[derive(Clone, Copy, Default)]
 struct IdHasher(u64);
 
@@ -56,7 +57,7 @@ impl Hasher for IdHasher {
     }
 }
 
-/// A connection's state, by its id. Never iterated in hash order: the slots are.
+/// Connection state by id. Iteration uses `slots`, never the hash order.
 #[derive(Clone, Default)]
 struct Conns {
     index: HashMap<ConnId, u32, BuildHasherDefault<IdHasher>>,
@@ -64,12 +65,9 @@ struct Conns {
     free: Vec<u32>,
 }
 
-/// One connection.
 #[derive(Clone)]
 enum Conn {
-    /// Somebody connected to this node.
     In(Inbound),
-    /// This node connected to a peer.
     Out(Peer, ConnClass),
 }
 
@@ -108,21 +106,19 @@ impl Conns {
     }
 }
 
-/// What a frame turned out to be.
+/// Classification of a received frame.
 pub enum Arrived {
     /// A request to handle now.
     Request {
-        /// The listener of its connection.
         listener: Listener,
     },
-    /// The answer to a request of this node: its body is left of the frame.
+    /// The response to an outbound request. The header has been removed from the frame.
     Answer {
-        /// Whose request it was.
         call: Call,
         /// The version of the request.
         version: i16,
     },
-    /// Nothing to do now: it waits its turn, or its connection is gone.
+    /// Nothing to handle now: the frame was queued, or its connection is closed.
     Nothing,
 }
 
@@ -130,7 +126,7 @@ pub enum Arrived {
 #[derive(Clone)]
 pub struct Net {
     conns: Conns,
-    /// Inbound connections that may be read from again and have a frame waiting.
+    /// Unmuted inbound connections that have a queued frame.
     ready: VecDeque<ConnId>,
     channels: BTreeMap<(Peer, ConnClass), Channel>,
     endpoints: BTreeMap<Peer, Endpoint>,
@@ -140,20 +136,21 @@ pub struct Net {
     max_idle: Option<Nanos>,
     setup_timeout: Nanos,
     setup_timeout_max: Nanos,
-    /// Not later than the next time-out of a call or the end of a backoff.
+    /// Lower bound on the next request timeout or end of a backoff.
     calls_due: Option<Instant>,
-    /// Not later than the next connection that has idled too long.
+    /// Lower bound on the next idle timeout.
     idle_due: Option<Instant>,
     quotas: ClientQuotas,
-    /// Inbound connections that are answered and stay muted, and until when.
+    /// Throttled inbound connections, ordered by the time at which they are unmuted.
     throttled: DueSet<(Instant, ConnId)>,
 }
 
 impl Net {
-    /// No connections yet; the voters' endpoints are known from the configuration.
+    /// Creates the state without any connections. Voter endpoints are taken from the configuration.
     pub fn new(config: &NodeConfig) -> Net {
         let voters = config.quorum.voters.iter().map(|v| (v.id, &v.endpoint));
-        // A controller that leads asks itself, too, and where the voters are in the log nobody says where that is.
+        // The active controller also sends requests to itself. With a dynamic quorum, nothing else provides
+        // that endpoint.
         let own = config.controller_listener().map(|own| (config.node_id, &own.endpoint));
         Net {
             conns: Conns::default(),
@@ -177,35 +174,34 @@ impl Net {
         }
     }
 
-    /// Where a peer is to be found from now on; a standing connection to it stays.
+    /// Sets a peer's endpoint for future connections. Existing connections stay open.
     pub fn set_endpoint(&mut self, peer: Peer, endpoint: Endpoint) {
         self.endpoints.insert(peer, endpoint);
     }
 
-    /// A peer is gone for good: a call to it fails.
+    /// Removes a peer's endpoint, so that requests to it fail.
     pub fn remove_endpoint(&mut self, peer: Peer) {
         self.endpoints.remove(&peer);
     }
 
-    /// Where a peer is to be found.
     pub fn endpoint(&self, peer: Peer) -> Option<&Endpoint> {
         self.endpoints.get(&peer)
     }
 
-    /// The active controller as far as this node's quorum state knows: where requests for it go.
+    /// Returns the active controller according to this node's quorum state.
     pub fn active_controller(&self) -> Option<Peer> {
         self.active_controller.map(Peer::Controller)
     }
 
-    /// The quorum has another leader, or none that is known.
+    /// Records a change of the quorum leader. `None` means that it is unknown.
     pub fn set_active_controller(&mut self, leader: Option<i32>) {
         self.active_controller = leader;
     }
 
-    // --- requests from others
+    // --- inbound requests
 
-    /// Answers a request: the response is encoded at once (inside an EnvelopeResponse when the request came in an
-    /// Envelope) and the next request of the connection may be handled. Nothing happens if the connection is gone.
+    /// Encodes and sends a response, wrapped in an EnvelopeResponse if the request was forwarded, and unmutes
+    /// the connection. Does nothing if the connection is closed.
     pub fn respond<'r, M: Message<'r>>(&mut self, out: &mut Outputs, token: RequestToken, response: &M) {
         if self.conns.inbound(token.conn).is_none() {
             return;
@@ -214,9 +210,9 @@ impl Net {
         self.respond_frame(out, token, frame);
     }
 
-    /// The same for an answer whose type is known only now.
+    /// Like [`Net::respond`], for a response whose type is known only at run time.
     pub fn respond_any(&mut self, out: &mut Outputs, token: RequestToken, response: &AnyResponse<'_>) {
-        assert_eq!(response.key(), token.key, "an answer is of the API of its request");
+        assert_eq!(response.key(), token.key, "a response must have the API key of its request");
         if self.conns.inbound(token.conn).is_some() {
             let frame = encode_any_response(token.version, token.correlation_id, response);
             self.respond_frame(out, token, frame);
@@ -238,18 +234,19 @@ impl Net {
         }
     }
 
-    /// The text of an error may repeat a name that just fitted into the request, and so be too long for the answer.
+    /// Handles a response that cannot be encoded. An error message can be too long if it quotes a name that
+    /// barely fit into the request.
     #[cold]
     #[inline(never)]
     fn cannot_respond(&mut self, out: &mut Outputs, token: RequestToken, error: &EncodeError) {
-        let why = alloc::format!("the answer to {} v{}: {error}", token.key, token.version);
+        let why = alloc::format!("cannot encode the response to {} v{}: {error}", token.key, token.version);
         assert!(matches!(error, EncodeError::TooLong { .. }), "{why}");
         if !self.refuse_envelope(out, token, wire::error::ErrorCode::UNKNOWN_SERVER_ERROR.0) {
             self.close(out, token.conn, why);
         }
     }
 
-    /// Answers a request with a body of another version than its own: ApiVersions does, and nothing else.
+    /// Responds with a body of a different version than the request. Only ApiVersions needs this.
     pub fn respond_at<'r, M: Message<'r>>(
         &mut self,
         out: &mut Outputs,
@@ -259,12 +256,12 @@ impl Net {
     ) {
         let frame =
             encode_response_at(token.key, token.version, body_version, token.correlation_id, response);
-        let frame = frame.unwrap_or_else(|e| panic!("the answer to {} v{}: {e}", token.key, body_version));
+        let frame = frame.unwrap_or_else(|e| panic!("cannot encode the response to {} v{}: {e}", token.key, body_version));
         self.answered(out, token, Some(frame));
     }
 
-    /// Tells the broker that passed this request on in an Envelope that the Envelope failed: with NOT_CONTROLLER it
-    /// looks for the active controller and tries again. False, and nothing done, if there is no Envelope.
+    /// Fails the Envelope of a forwarded request. On NOT_CONTROLLER, the forwarding broker looks up the
+    /// active controller and retries. Returns false and does nothing if the request was not forwarded.
     pub fn refuse_envelope(&mut self, out: &mut Outputs, token: RequestToken, error_code: i16) -> bool {
         let Some(envelope) = token.envelope else { return false };
         let refused = EnvelopeResponse { response_data: None, error_code };
@@ -280,21 +277,21 @@ impl Net {
         response: &EnvelopeResponse<'_>,
     ) {
         let frame = encode_response(ApiKey::Envelope, envelope.version, envelope.correlation_id, response);
-        self.answered(out, token, Some(frame.expect("an EnvelopeResponse has no limits but the frame's")));
+        self.answered(out, token, Some(frame.expect("an EnvelopeResponse is limited only by the frame size")));
     }
 
-    /// Answers a request with bytes that are a response already, header included: a forwarded one that came back.
+    /// Sends an encoded response that includes its header, such as the result of a forwarded request.
     pub fn respond_bytes(&mut self, out: &mut Outputs, token: RequestToken, response: Rope) {
-        assert!(token.envelope.is_none(), "a forwarded request is not forwarded again");
+        assert!(token.envelope.is_none(), "a forwarded request must not be forwarded again");
         let mut frame = Rope::from(bytes::Bytes::copy_from_slice(&(response.len() as u32).to_be_bytes()));
         frame.append(response);
         self.answered(out, token, Some(frame));
     }
 
-    /// Answers a request with a frame that is its response already, size included.
+    /// Sends an encoded response frame that includes its size prefix.
     #[inline]
     pub fn respond_encoded(&mut self, out: &mut Outputs, token: RequestToken, frame: Rope) {
-        assert!(token.envelope.is_none(), "a request in an Envelope is answered in one");
+        assert!(token.envelope.is_none(), "a request in an Envelope needs an EnvelopeResponse");
         match self.conns.inbound(token.conn) {
             Some(inbound) if !inbound.is_gone() && inbound.throttled_until().is_none() => {
                 out.items.push(Output::Send { conn: token.conn, frame });
@@ -306,7 +303,7 @@ impl Net {
         }
     }
 
-    /// A request that has no answer (acks=0) is done.
+    /// Completes a request that has no response (acks=0).
     pub fn respond_nothing(&mut self, out: &mut Outputs, token: RequestToken) {
         self.answered(out, token, None);
     }
@@ -328,7 +325,7 @@ impl Net {
         }
     }
 
-    /// Whether the connection of a request still stands.
+    /// Returns true if the request's connection is still open.
     pub fn is_open(&self, token: &RequestToken) -> bool {
         self.conns.index.contains_key(&token.conn)
     }
@@ -338,7 +335,7 @@ impl Net {
         self.conns.inbound(conn).map(|inbound| inbound.peer())
     }
 
-    /// Closes a connection because of what came over it.
+    /// Closes a connection because of invalid data from the peer.
     #[cold]
     #[inline(never)]
     pub fn close(&mut self, out: &mut Outputs, conn: ConnId, why: impl Into<String>) {
@@ -355,31 +352,31 @@ impl Net {
         out.event(|| Event::ConnectionRefused { peer, why });
     }
 
-    // --- what the driver says
+    // --- inputs from the driver
 
-    /// Somebody connected.
+    /// Registers an accepted connection.
     pub fn accepted(&mut self, now: Now, conn: ConnId, listener: Listener, peer: String) {
         self.conns.insert(conn, Conn::In(Inbound::new(listener, peer, now.mono)));
         self.arm_idle(now.mono);
     }
 
-    /// A frame arrived. It is taken away if it has to wait.
+    /// Handles a received frame. If it has to be queued, it is moved out of `payload`.
     #[inline(always)]
-    pub fn frame(&mut self, now: Now, out: &mut Outputs, conn: ConnId, frame: &mut Rope) -> Arrived {
+    pub fn frame(&mut self, now: Now, out: &mut Outputs, conn: ConnId, payload: &mut Rope) -> Arrived {
         match self.conns.get_mut(conn) {
             Some(Conn::In(inbound)) => {
                 let listener = inbound.listener();
-                match inbound.arrived(now.mono, conn, frame, out) {
+                match inbound.arrived(now.mono, conn, payload, out) {
                     true => Arrived::Request { listener },
                     false => Arrived::Nothing,
                 }
             }
-            Some(&mut Conn::Out(peer, class)) => self.answer(now, out, conn, (peer, class), frame),
+            Some(&mut Conn::Out(peer, class)) => self.answer(now, out, conn, (peer, class), payload),
             None => Arrived::Nothing,
         }
     }
 
-    /// The next frame that waited for its turn, in the order in which the turns came.
+    /// Returns the next queued request, in the order in which connections became ready.
     #[inline]
     pub fn next_request(&mut self, out: &mut Outputs) -> Option<(ConnId, Listener, Rope)> {
         while let Some(conn) = self.ready.pop_front() {
@@ -392,7 +389,7 @@ impl Net {
         None
     }
 
-    /// The driver passed on what it was given; `bytes_left` still wait there.
+    /// Handles a backpressure update: `bytes_left` bytes are still queued in the driver.
     pub fn sent(&mut self, out: &mut Outputs, conn: ConnId, bytes_left: usize) {
         if let Some(inbound) = self.conns.inbound(conn)
             && inbound.sent(conn, bytes_left, out)
@@ -401,7 +398,6 @@ impl Net {
         }
     }
 
-    /// A connection is gone.
     pub fn closed(&mut self, now: Now, conn: ConnId, why: ConnError) {
         if let Some(inbound) = self.conns.inbound(conn)
             && inbound.leave()
@@ -416,7 +412,7 @@ impl Net {
         }
     }
 
-    /// A connection that was asked for stands.
+    /// Handles the establishment of an outbound connection.
     pub fn connected(&mut self, now: Now, out: &mut Outputs, conn: ConnId) {
         let Some(&mut Conn::Out(peer, class)) = self.conns.get_mut(conn) else { return };
         if let Some(channel) = self.channels.get_mut(&(peer, class)) {
@@ -425,13 +421,13 @@ impl Net {
         self.arm_idle(now.mono);
     }
 
-    // --- requests to others
+    // --- outbound requests
 
-    /// Sends a request to a peer over the connection of the call's class, which is made if need be. Its owner hears of
-    /// its outcome exactly once. Several may be under way; they are answered in order.
+    /// Sends a request over the connection for the call's class, connecting first if needed. The outcome is
+    /// delivered exactly once. Several requests may be in flight, and responses arrive in order.
     #[allow(
         clippy::too_many_arguments,
-        reason = "one call of the core's busiest interface, each argument distinct"
+        reason = "hot path, and every argument has a distinct type"
     )]
     pub fn call<'r, R: Request<'r>>(
         &mut self,
@@ -445,12 +441,12 @@ impl Net {
     ) {
         self.call_with(now, out, to, (R::KEY, version), timeout, call, |correlation_id, client_id| {
             encode_request(version, correlation_id, Some(client_id), request)
-                .unwrap_or_else(|e| panic!("a {} request: {e}", R::KEY))
+                .unwrap_or_else(|e| panic!("cannot encode a {} request: {e}", R::KEY))
         });
     }
 
-    /// The same for a request that `encode` makes a frame of, size included, with its correlation id and the name by
-    /// which this node calls itself.
+    /// Like [`Net::call`], but `encode` builds the size-prefixed frame from the correlation id and this
+    /// node's client id.
     #[allow(clippy::too_many_arguments, reason = "as above")]
     pub fn call_with(
         &mut self,
@@ -475,7 +471,7 @@ impl Net {
         self.arm_calls(due);
     }
 
-    /// Closes the connection of a class to a peer; calls under way on it end as disconnected.
+    /// Closes the connection of one class to a peer. Its pending requests fail as disconnected.
     #[cold]
     #[inline(never)]
     pub fn disconnect(&mut self, now: Now, out: &mut Outputs, to: Peer, class: ConnClass) {
@@ -489,12 +485,12 @@ impl Net {
         }
     }
 
-    /// The outcomes of calls that ended without an answer, in order.
+    /// Returns the next outcome of a request that ended without a response.
     pub fn next_outcome(&mut self) -> Option<(Call, CallOutcome)> {
         self.outcomes.pop_front()
     }
 
-    /// Whether neither an outcome nor a request waits to be taken.
+    /// Returns true if no outcome and no request is waiting to be handled.
     pub fn is_drained(&self) -> bool {
         self.outcomes.is_empty() && self.ready.is_empty()
     }
@@ -531,7 +527,7 @@ impl Net {
     #[cold]
     #[inline(never)]
     fn connect_if_wanted(&mut self, now: Instant, out: &mut Outputs, key: (Peer, ConnClass)) {
-        let channel = self.channels.get_mut(&key).expect("only asked of channels that exist");
+        let channel = self.channels.get_mut(&key).expect("the caller created or looked up the channel");
         if !channel.wants_connection(now) {
             return;
         }
@@ -542,8 +538,8 @@ impl Net {
                 channel.connecting(now, conn, self.setup_timeout, self.setup_timeout_max);
                 self.conns.insert(conn, Conn::Out(key.0, key.1));
             }
-            // Nobody knows where it is. Failing at once would let an owner that tries again at once spin, so the calls
-            // fail when the backoff ends, unless the endpoint becomes known by then.
+            // The endpoint is unknown. Failing immediately would make a caller that retries immediately spin,
+            // so the requests fail at the end of the backoff, unless the endpoint is known by then.
             None => channel.unreachable(now, &mut self.outcomes),
         }
         let due = channel.next_due();
@@ -552,20 +548,20 @@ impl Net {
 
     // --- time
 
-    /// Not later than the next thing to do without an input.
+    /// Returns a lower bound on the time at which [`Net::on_timer`] has work.
     pub fn deadline(&self) -> Option<Instant> {
         self.due().if_ever()
     }
 
-    /// The same, or [`Instant::NEVER`].
+    /// Like [`Net::deadline`], with [`Instant::NEVER`] instead of `None`.
     #[inline(always)]
     pub fn due(&self) -> Instant {
         let throttled = self.throttled.first().map(|(until, _)| *until);
         self.calls_due.unwrap_or(Instant::NEVER).or_sooner(self.idle_due).or_sooner(throttled)
     }
 
-    /// Ends calls whose time is up, reconnects after backoffs, closes connections that idle, and takes requests again
-    /// from clients that have waited for as long as their quota wanted.
+    /// Expires requests, reconnects after backoffs, closes idle connections, and unmutes clients whose
+    /// throttle time has elapsed.
     pub fn on_timer(&mut self, now: Now, out: &mut Outputs) {
         self.end_throttles(now.mono);
         if self.calls_due.is_some_and(|due| due <= now.mono) {
@@ -580,7 +576,7 @@ impl Net {
         self.calls_due = None;
         let keys: Vec<_> = self.channels.keys().copied().collect();
         for key in keys {
-            let channel = self.channels.get_mut(&key).expect("just listed");
+            let channel = self.channels.get_mut(&key).expect("the key was collected from `channels` above");
             if let Some(conn) = channel.expire(now, &mut self.outcomes) {
                 self.conns.remove(conn);
                 out.items.push(Output::Close { conn, why: "a request timed out".into() });
@@ -602,7 +598,7 @@ impl Net {
                 Conn::Out(peer, class @ (ConnClass::Raft | ConnClass::Fetcher)) => {
                     self.channels.get(&(*peer, *class)).map(Channel::last_active)
                 }
-                // Those to the controller may idle (`Selector.NO_IDLE_TIMEOUT_MS`).
+                // Connections to the controller have no idle timeout (`Selector.NO_IDLE_TIMEOUT_MS`).
                 Conn::Out(..) => None,
             };
             let Some(last_active) = last_active else { continue };

@@ -1,4 +1,4 @@
-//! The connection of one class to one peer, and the requests on it.
+//! An outbound connection of one class to one peer, and its requests.
 
 use alloc::collections::VecDeque;
 use alloc::format;
@@ -12,10 +12,10 @@ use wire::{ApiKey, Reader, Rope};
 use super::{Call, CallOutcome, ConnClass};
 use crate::io::{Output, Outputs};
 
-/// The first wait before another attempt to connect.
+/// Initial reconnect backoff.
 const RECONNECT_BACKOFF: Nanos = Nanos::from_millis(50);
-/// The longest wait between attempts of the quorum's channel. Kafka gives the channels to the controller a constant
-/// backoff, since their retries are bounded otherwise.
+/// Maximum reconnect backoff of the Raft channel. Kafka uses a constant backoff for channels to the
+/// controller, since their retries are bounded in other ways.
 const RECONNECT_BACKOFF_MAX: Nanos = Nanos::from_millis(500);
 
 #[derive(Clone)]
@@ -29,28 +29,26 @@ struct Pending {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum State {
-    /// No connection; one is made with the next request.
+    /// Not connected. The next request opens a connection.
     Idle,
-    /// No connection until then.
+    /// Not connected, and waiting before the next attempt.
     Backoff { until: Instant },
-    /// Asked for, not standing yet.
     Connecting { conn: ConnId, gives_up: Instant },
-    /// Standing.
     Connected { conn: ConnId },
 }
 
 #[derive(Clone)]
 pub(super) struct Channel {
     class: ConnClass,
-    /// How this node calls itself there.
+    /// The `client.id` in this channel's requests.
     client_id: String,
     state: State,
-    /// Attempts in a row that failed.
+    /// Consecutive failed connection attempts.
     failures: u32,
-    /// Attempts in a row that nobody answered.
+    /// Consecutive connection attempts that timed out.
     silences: u32,
     next_correlation_id: i32,
-    /// Sent, in order.
+    /// Sent requests, in order.
     in_flight: VecDeque<Pending>,
     /// Encoded, waiting for the connection, in order.
     waiting: VecDeque<(Pending, Rope)>,
@@ -93,7 +91,7 @@ impl Channel {
         self.last_active
     }
 
-    /// Sends a request, or keeps it until the connection stands. Whether it was sent.
+    /// Sends a request, or queues it until the connection is established. Returns true if it was sent.
     #[inline(always)]
     pub(super) fn send(
         &mut self,
@@ -122,7 +120,7 @@ impl Channel {
         }
     }
 
-    /// Whether a connection should be asked for now.
+    /// Returns true if a connection should be opened now.
     pub(super) fn wants_connection(&self, now: Instant) -> bool {
         let free = match self.state {
             State::Idle => true,
@@ -132,14 +130,14 @@ impl Channel {
         free && !self.waiting.is_empty()
     }
 
-    /// A connection was asked for.
+    /// Records the start of a connection attempt.
     pub(super) fn connecting(&mut self, now: Instant, conn: ConnId, setup: Nanos, setup_max: Nanos) {
         let patience = Nanos(setup.0.saturating_mul(1 << self.silences.min(16)).min(setup_max.0));
         self.last_active = now;
         self.state = State::Connecting { conn, gives_up: now + patience };
     }
 
-    /// The connection stands: what waited is sent.
+    /// Records that the connection is established, and sends the queued requests.
     pub(super) fn connected(&mut self, now: Instant, conn: ConnId, out: &mut Outputs) {
         debug_assert_eq!(self.conn(), Some(conn));
         self.state = State::Connected { conn };
@@ -152,7 +150,7 @@ impl Channel {
         }
     }
 
-    /// The endpoint is not known: what waits fails when the backoff that begins now ends.
+    /// Handles an unknown endpoint: starts a backoff, and fails the queued requests once it has elapsed.
     pub(super) fn unreachable(&mut self, now: Instant, outcomes: &mut VecDeque<(Call, CallOutcome)>) {
         if let State::Backoff { until } = self.state
             && until <= now
@@ -164,7 +162,7 @@ impl Channel {
         self.back_off(now);
     }
 
-    /// The connection could not be made, or broke.
+    /// Handles a failed or lost connection.
     pub(super) fn lost(
         &mut self,
         now: Instant,
@@ -175,7 +173,7 @@ impl Channel {
         self.back_off(now);
     }
 
-    /// Ends every request, sent or not, as disconnected.
+    /// Fails all queued and in-flight requests as disconnected.
     pub(super) fn drop_all(&mut self, why: ConnError, outcomes: &mut VecDeque<(Call, CallOutcome)>) {
         for pending in self.in_flight.drain(..) {
             outcomes.push_back((pending.call, CallOutcome::Disconnected(why)));
@@ -189,7 +187,7 @@ impl Channel {
         }
     }
 
-    /// No connection any more, and no wait before the next.
+    /// Returns to the idle state without a backoff.
     pub(super) fn reset(&mut self, now: Instant) {
         self.last_active = now;
         self.state = State::Idle;
@@ -197,7 +195,7 @@ impl Channel {
 
     fn back_off(&mut self, now: Instant) {
         let wait = match self.class {
-            // The fetcher backs off by itself (replica.fetch.backoff.ms).
+            // The fetcher has its own backoff (replica.fetch.backoff.ms).
             ConnClass::Fetcher => Nanos::ZERO,
             ConnClass::Raft => {
                 Nanos((RECONNECT_BACKOFF.0 << self.failures.min(8)).min(RECONNECT_BACKOFF_MAX.0))
@@ -212,7 +210,8 @@ impl Channel {
         self.state = State::Backoff { until: now + wait };
     }
 
-    /// A frame came: the oldest request, which it answers, with its version; or why the connection must be closed.
+    /// Matches a response to the oldest in-flight request and returns that call and its version. An error is
+    /// the reason to close the connection.
     #[inline(always)]
     pub(super) fn answer(&mut self, now: Instant, frame: &mut Rope) -> Result<(Call, i16), String> {
         self.last_active = now;
@@ -224,19 +223,20 @@ impl Channel {
             _ => self.body_of_answer(frame)?,
         };
         frame.advance(start);
-        let pending = self.in_flight.pop_front().expect("its front was just looked at");
+        let pending = self.in_flight.pop_front().expect("the response was matched to an in-flight request above");
         Ok((pending.call, pending.version))
     }
 
-    /// Where the body begins, if the frame answers the oldest request.
+    /// Validates the response header against the oldest in-flight request and returns the position of the
+    /// body.
     #[inline(never)]
     fn body_of_answer(&self, frame: &Rope) -> Result<usize, String> {
         let Some(pending) = self.in_flight.front() else {
-            return Err("a response came to no request".into());
+            return Err("received a response with no request in flight".into());
         };
         let mut reader = Reader::new(frame);
         let header = ResponseHeader::decode(&mut reader, pending.key, pending.version)
-            .map_err(|e| format!("the header of a {} response: {e}", pending.key))?;
+            .map_err(|e| format!("invalid header in a {} response: {e}", pending.key))?;
         if header.correlation_id != pending.correlation_id {
             return Err(format!(
                 "Correlation id for response ({}) does not match request ({})",
@@ -246,8 +246,8 @@ impl Channel {
         Ok(reader.position())
     }
 
-    /// Ends what has waited too long. If that was a sent request the connection goes with it, and with the connection
-    /// everything else that was sent, as in Kafka: its id is returned, to be closed.
+    /// Expires timed-out requests. As in Kafka, the timeout of an in-flight request closes the connection and
+    /// fails all other in-flight requests. Returns the connection to close, if any.
     pub(super) fn expire(
         &mut self,
         now: Instant,
@@ -275,7 +275,7 @@ impl Channel {
             close = true;
         }
         for _ in 0..self.waiting.len() {
-            let (pending, frame) = self.waiting.pop_front().expect("counted");
+            let (pending, frame) = self.waiting.pop_front().expect("the loop runs once per queued request");
             if pending.deadline <= now {
                 outcomes.push_back((pending.call, CallOutcome::TimedOut));
             } else {
@@ -285,7 +285,7 @@ impl Channel {
         conn.filter(|_| close)
     }
 
-    /// When something happens here without an input.
+    /// Returns the next request timeout, connection timeout or end of a backoff.
     pub(super) fn next_due(&self) -> Option<Instant> {
         let in_flight = self.in_flight.iter().map(|p| p.deadline).min();
         let waiting = self.waiting.iter().map(|(p, _)| p.deadline).min();

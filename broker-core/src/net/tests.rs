@@ -28,7 +28,7 @@ fn net() -> (Net, Outputs) {
     (Net::new(&NodeConfig::parse(&given).unwrap()), Outputs::new(100))
 }
 
-/// What was put out since the last look, in words.
+/// Takes the pending outputs and returns them as text.
 fn said(out: &mut Outputs) -> Vec<String> {
     out.items
         .drain(..)
@@ -121,7 +121,7 @@ fn answers_that_jam_stop_requests_until_they_flow() {
     assert_eq!(said(&mut out), ["resume 1"]);
 }
 
-/// Requests of the client `c` may have 1,000 bytes a second.
+/// Gives client `c` a quota of 1,000 bytes per second.
 fn limited(net: &mut Net, key: &str) {
     let mut image = crate::metadata::ClientQuotasImage::default();
     let entity = alloc::vec![("client-id".into(), Some("c".into()))];
@@ -199,7 +199,7 @@ fn what_was_sent_before_the_peer_went_is_handled_and_not_answered() {
 }
 
 #[test]
-#[should_panic(expected = "answered twice")]
+#[should_panic(expected = "got two responses")]
 fn a_second_answer_is_a_bug() {
     let (mut net, mut out) = net();
     net.accepted(at(0), ConnId(1), Listener::Broker, "10.0.0.7".into());
@@ -229,7 +229,7 @@ fn an_enveloped_request_is_answered_in_an_envelope() {
             (header.correlation_id, error_code, response_data.map(|d| d.to_vec()))
         })
         .collect();
-    // The inner answer begins with the inner correlation id.
+    // The inner response starts with the inner correlation id.
     assert_eq!(answers[0], (99, 0, Some([&[0, 0, 0, 7][..], &[0; 6][..]].concat())));
     assert_eq!(answers[1], (99, 41, None));
 }
@@ -321,7 +321,7 @@ fn a_request_that_times_out_takes_its_connection_with_it() {
     net.on_timer(at(2_000), &mut out);
     assert_eq!(said(&mut out), ["close 101: a request timed out"]);
     assert_eq!(outcomes(&mut net), ["timed out", "connection timed out"]);
-    // Whatever still comes from there is nobody's.
+    // Late frames on the closed connection are ignored.
     assert!(matches!(net.frame(at(2_001), &mut out, ConnId(101), &mut answer_frame(0)), Arrived::Nothing));
 }
 
@@ -333,7 +333,7 @@ fn a_peer_that_nobody_knows_fails_later_not_at_once() {
     assert_eq!(outcomes(&mut net), Vec::<String>::new());
     net.on_timer(at(50), &mut out);
     assert_eq!(outcomes(&mut net), ["unknown host"]);
-    // Known in time, it is connected to.
+    // If the endpoint becomes known in time, the connection is opened.
     ask(&mut net, &mut out, 60, peer);
     net.set_endpoint(peer, Endpoint::new("broker-9", 9092));
     net.on_timer(at(110), &mut out);
@@ -360,7 +360,7 @@ fn an_idle_connection_is_closed_and_a_busy_one_is_not() {
     for id in 1..=3 {
         net.accepted(at(0), ConnId(id), Listener::Broker, "10.0.0.7".into());
     }
-    // 1 waits for its answer, 2 was used later, 3 idles.
+    // Connection 1 is waiting for its response, 2 was used more recently, and 3 is idle.
     arrives(&mut net, &mut out, "a");
     net.frame(at(5_000), &mut out, ConnId(2), &mut frame("b"));
     net.respond_nothing(&mut out, token(2));

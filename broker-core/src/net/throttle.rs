@@ -1,7 +1,7 @@
-//! Clients that go over a quota: told to wait, and not listened to meanwhile (KIP-219).
+//! Throttling of clients that exceed a quota (KIP-219).
 //!
-//! A response that tells a time to wait leaves at once. Its connection stays muted for that time, so that a client that
-//! does not wait gains nothing by it.
+//! The response with the throttle time is sent immediately. The connection then stays muted for that time, so
+//! a client gains nothing by ignoring it.
 
 use wire::drive::{ConnId, Instant};
 
@@ -12,25 +12,25 @@ use crate::metadata::ClientQuotasImage;
 use crate::quota::clients::{MutationQuota, Violation};
 
 impl Net {
-    /// The quotas changed.
+    /// Applies changed client quotas.
     pub fn set_client_quotas(&mut self, image: &ClientQuotasImage) {
         self.quotas.update(image);
     }
 
-    /// Whether anybody has a quota: only then it is to be noted who sends requests, and what is answered is measured.
+    /// Returns true if any client quota is set. Only then are client ids recorded and traffic measured.
     #[inline]
     pub fn measures_clients(&self) -> bool {
         self.quotas.enabled()
     }
 
-    /// Who sent the request that is about to be handled, and how large its header and body are.
+    /// Records the client id and the size (header and body) of the request that is about to be handled.
     pub fn note_client(&mut self, conn: ConnId, client_id: &str, request_bytes: usize) {
         if let Some(inbound) = self.conns.inbound(conn) {
             inbound.note_client(client_id, request_bytes);
         }
     }
 
-    /// A Produce request is about to be answered: the milliseconds that the answer has to tell.
+    /// Charges a Produce request to its quota. Returns the throttle time for the response, in milliseconds.
     #[inline]
     pub fn throttle_produce(&mut self, now: Instant, out: &mut Outputs, token: RequestToken) -> i32 {
         if !self.quotas.enabled() {
@@ -42,8 +42,8 @@ impl Net {
         self.violated(now, out, token, violation)
     }
 
-    /// A client's Fetch would be answered with so many bytes. If this gives milliseconds, it is to be answered with
-    /// these and nothing else.
+    /// Charges a fetch response of `bytes` bytes to the client's quota. If a throttle time in milliseconds is
+    /// returned, the response must contain only that time and no data.
     pub fn throttle_fetch(
         &mut self,
         now: Instant,
@@ -56,7 +56,7 @@ impl Net {
         Some(self.violated(now, out, token, violation)).filter(|ms| *ms > 0)
     }
 
-    /// The most that a client's Fetch may be answered with.
+    /// Returns the maximum size of a fetch response under the client's quota.
     #[inline]
     pub fn most_to_fetch(&mut self, now: Instant, token: RequestToken) -> i32 {
         if !self.quotas.enabled() {
@@ -68,7 +68,7 @@ impl Net {
         most.map_or(i32::MAX, |most| i32::try_from(most).unwrap_or(i32::MAX))
     }
 
-    /// What a request may do to partitions, as far as its client has a quota for that.
+    /// Returns the partition mutation quota for a request.
     #[inline]
     pub fn mutation_quota(&mut self, now: Instant, token: RequestToken) -> MutationQuota<'_> {
         if !self.quotas.enabled() {
@@ -79,14 +79,14 @@ impl Net {
         self.quotas.mutations(now, &client.id, token.key, token.version)
     }
 
-    /// Mutes the connection of a request that is about to be answered until then.
+    /// Keeps a request's connection muted until `until`. Call this before sending the response.
     pub fn throttle(&mut self, token: RequestToken, until: Instant) {
         if let Some(inbound) = self.conns.inbound(token.conn) {
             inbound.throttle(until);
         }
     }
 
-    /// Tells of a violation, when it is the client's first.
+    /// Emits `ClientThrottled` if this is the client's first violation.
     pub fn tell_violation(&mut self, out: &mut Outputs, token: RequestToken, violation: &Violation) {
         let client = self.conns.inbound(token.conn).and_then(|inbound| inbound.client());
         if let Some(client) = client.filter(|_| violation.first) {
@@ -111,13 +111,13 @@ impl Net {
         violation.throttle_ms()
     }
 
-    /// Takes requests again from those who have waited.
+    /// Unmutes connections whose throttle time has elapsed.
     pub(super) fn end_throttles(&mut self, now: Instant) {
         while let Some(&(until, conn)) = self.throttled.first()
             && until <= now
         {
             self.throttled.pop_first();
-            // It may be gone by now.
+            // The connection may have been closed in the meantime.
             let Some(inbound) = self.conns.inbound(conn) else { continue };
             if inbound.end_throttle() {
                 self.ready.push_back(conn);

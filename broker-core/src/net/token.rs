@@ -1,24 +1,21 @@
-//! Requests that wait for their answers.
+//! Handles of inbound requests that await a response.
 
 use wire::ApiKey;
 use wire::drive::ConnId;
 
 use crate::io::Listener;
 
-/// A request that waits for its answer. Answering it lets the next request of its connection be handled.
+/// Handle of a request that awaits its response. Responding unmutes the connection for its next request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RequestToken {
-    /// Where it came from.
     pub conn: ConnId,
-    /// Which listener that is.
     pub listener: Listener,
-    /// Its API.
     pub key: ApiKey,
-    /// Its version, hence that of the answer.
+    /// API version of the request and the response.
     pub version: i16,
-    /// What the answer must repeat.
+    /// Echoed in the response.
     pub correlation_id: i32,
-    /// Set if a broker passed it on in an Envelope: the answer goes back in one.
+    /// Set if a broker forwarded the request in an Envelope. The response is then wrapped in one too.
     pub envelope: Option<EnvelopeToken>,
 }
 
@@ -27,6 +24,6 @@ pub struct RequestToken {
 pub struct EnvelopeToken {
     /// The version of the Envelope request.
     pub version: i16,
-    /// What the Envelope response must repeat.
+    /// Echoed in the Envelope response.
     pub correlation_id: i32,
 }

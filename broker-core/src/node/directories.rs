@@ -1,4 +1,4 @@
-//! Checking that the directories of a node belong to it and to each other.
+//! Verifies that a node's directories belong to it and to the same cluster.
 //!
 //! Follows Kafka's `MetaPropertiesEnsemble` and `KafkaRaftServer.initializeLogDirs`.
 
@@ -16,20 +16,20 @@ use crate::raft::PARTITION_DIR;
 /// The directories of a node.
 #[derive(Default)]
 pub(super) struct Directories {
-    /// Those that can be used; never empty.
+    /// Usable directories; never empty.
     pub online: Vec<LogDir>,
-    /// Why the others are offline.
+    /// Errors of the offline directories.
     pub errors: Vec<LogError>,
 }
 
-/// The log directories and the metadata log directory, each once.
+/// Returns the metadata log directory and the log directories, without duplicates.
 pub(super) fn directories(config: &NodeConfig) -> impl Iterator<Item = &str> {
     let metadata = Some(config.metadata.dir.as_str()).filter(|dir| !config.log_dirs.iter().any(|d| d == dir));
     metadata.into_iter().chain(config.log_dirs.iter().map(String::as_str))
 }
 
-/// Reads the directories, which must belong together. One that cannot be read, or whose `meta.properties` is damaged, is
-/// offline from the beginning, unless it has the metadata log.
+/// Reads and cross-checks the directories. One that is unreadable or has a corrupt `meta.properties` starts
+/// offline, unless it holds the metadata log, which is fatal.
 pub(super) fn read_directories(
     config: &NodeConfig,
     disk: &mut dyn Disk,
@@ -48,7 +48,7 @@ pub(super) fn read_directories(
             Err(error) => found.errors.push(error),
         }
     }
-    // Otherwise a new order of `log.dirs` would begin a new metadata log.
+    // Otherwise reordering `log.dirs` would start a new metadata log.
     for dir in found.online.iter().filter(|dir| dir.path != config.metadata.dir) {
         if disk.exists(&format!("{}/{PARTITION_DIR}", dir.path)) {
             let configured = config.metadata.dir.clone();
@@ -61,7 +61,7 @@ pub(super) fn read_directories(
     Ok(found)
 }
 
-/// Refuses a `meta.properties` that Kafka's `MetaProperties.Builder` refuses.
+/// Rejects a `meta.properties` that Kafka's `MetaProperties.Builder` rejects.
 fn well_formed(dir: LogDir) -> Result<LogDir, LogError> {
     let value = |key: &str| dir.meta.get(key).map(|value| value.trim());
     let why: String = match value("version").unwrap_or("0") {
@@ -77,7 +77,7 @@ fn well_formed(dir: LogDir) -> Result<LogDir, LogError> {
     Err(LogError::Malformed { path: format!("{}/meta.properties", dir.path), why })
 }
 
-/// Compares a directory with the configuration and with the directories before it.
+/// Checks a directory against the configuration and the directories read before it.
 fn verify(config: &NodeConfig, dir: &LogDir, before: &[LogDir]) -> Result<(), OpenError> {
     let path = || dir.path.clone();
     let cluster_id = dir.cluster_id().ok_or_else(|| OpenError::NotFormatted(path()))?;

@@ -1,4 +1,4 @@
-//! From a request to the part that answers it.
+//! Routes each request to the component that handles it.
 
 use alloc::string::String;
 
@@ -20,12 +20,12 @@ use crate::ctx::Ctx;
 use crate::io::Listener;
 use crate::net::RequestToken;
 
-/// Decodes a request. Bytes behind its end are ignored, as Kafka does: librdkafka's Metadata request leaves three.
+/// Decodes a request. Trailing bytes are ignored, as in Kafka: librdkafka's Metadata request has three.
 fn decode<'a, M: Message<'a>>(reader: &mut Reader<'a>, version: i16) -> Result<M, DecodeError> {
     M::decode(reader, version)
 }
 
-/// What the group coordinator answers.
+/// Dispatches a request to the group coordinator.
 fn group_request(
     groups: &mut GroupCoordinator,
     parts: &mut Parts<'_, '_>,
@@ -58,12 +58,12 @@ fn group_request(
         ApiKey::DescribeGroups => groups.handle_describe_groups(parts, token, &decode(r, v)?),
         ApiKey::ListGroups => groups.handle_list_groups(parts, token, &decode(r, v)?),
         ApiKey::DeleteGroups => groups.handle_delete_groups(parts, token, &decode(r, v)?),
-        key => unreachable!("{key} is not the group coordinator's"),
+        key => unreachable!("{key} is not a group coordinator API"),
     }
     Ok(())
 }
 
-/// Keeps whose request it is while quotas are measured. The reader stands at its header.
+/// Records a request's client id and size if quotas are in use. `reader` is positioned at the header.
 #[inline]
 fn note_client(ctx: &mut Ctx<'_>, conn: ConnId, mut reader: Reader<'_>, bytes: usize) {
     if ctx.net.measures_clients()
@@ -81,7 +81,7 @@ fn close_unreadable(ctx: &mut Ctx<'_>, token: RequestToken, error: &DecodeError)
 }
 
 impl Core {
-    /// Handles a request. One that cannot be read closes its connection.
+    /// Handles a request. A malformed request closes its connection.
     #[inline(always)]
     pub(super) fn request(
         &mut self,
@@ -91,7 +91,7 @@ impl Core {
         frame: &Rope,
     ) -> Reach {
         if !self.accepts(listener) {
-            // The node is leaving: nobody is answered any more, and the connection goes with the process.
+            // The node is shutting down. The request is dropped, and the connection closes with the process.
             return Reach::AnyPart;
         }
         let usual = direct::skim(frame.head())
@@ -150,7 +150,7 @@ impl Core {
     ) -> Result<(), DecodeError> {
         let v = token.version;
         let image = &self.image;
-        let broker = self.broker.as_mut().expect("only a broker has a broker's listener");
+        let broker = self.broker.as_mut().expect("a node with a broker listener has the broker role");
         let replicas = &mut broker.replicas;
         match token.key {
             ApiKey::Produce => replicas.take_produce(ctx, image, token, r)?,
@@ -213,7 +213,7 @@ impl Core {
                 group_request(&mut broker.groups, &mut parts, token, r, frame)?;
             }
             key if key.info().forwardable => {
-                // What cannot be read must not reach the controller.
+                // A malformed request must not reach the controller.
                 AnyRequest::decode(key, v, r)?;
                 broker.forwarder.forward(ctx, token, frame);
             }
@@ -257,7 +257,7 @@ impl Core {
             }
             ApiKey::Envelope => self.envelope(ctx, token, &decode::<EnvelopeRequest<'_>>(r, v)?)?,
             key if Controller::serves(key) => {
-                let role = self.controller.as_mut().expect("only a controller has a controller's listener");
+                let role = self.controller.as_mut().expect("a node with a controller listener has the controller role");
                 role.controller.handle_request(ctx, &mut self.raft, token, r)?;
             }
             _ => self.answer_from_image(ctx, token, r)?,
@@ -265,7 +265,7 @@ impl Core {
         Ok(())
     }
 
-    /// A broker passes on what a client asked of it.
+    /// Handles a client request that a broker has forwarded.
     fn envelope(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -283,7 +283,7 @@ impl Core {
         self.controller_request(ctx, inner.token, &mut reader)
     }
 
-    /// Both listeners: what the metadata image answers alone.
+    /// Handles the requests, on either listener, that need only the metadata image.
     fn answer_from_image(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -341,7 +341,7 @@ impl Core {
                 let response = configs::list(view, v, &request);
                 ctx.net.respond(ctx.out, token, &response);
             }
-            key => unreachable!("{key} is served by nobody: the list of served APIs and the dispatch differ"),
+            key => unreachable!("{key} is in the list of enabled APIs but has no handler"),
         }
         Ok(())
     }

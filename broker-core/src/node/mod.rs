@@ -1,12 +1,12 @@
-//! One Kafka node: the parts of this crate put together.
+//! One Kafka node, composed of the components of this crate.
 //!
-//! A [`Node`] has one role or both. It owns its connections, its replica of the metadata log and the image of what is
-//! committed there; a broker has its replicas and its life in the cluster; a controller has the controller's state. Each
-//! input goes to the part that it concerns; then what the quorum has to tell is drained until nothing is left, so that a
-//! call of [`Node::handle`] ends with every consequence of its input in the outputs.
+//! A [`Node`] has the broker role, the controller role, or both. It owns its connections, its replica of the
+//! metadata log and the image of the committed metadata. A broker adds replicas and a lifecycle; a controller
+//! adds the controller state. Each input is routed to its component, and then pending signals are drained, so
+//! that [`Node::handle`] returns with every consequence of the input in the outputs.
 //!
-//! The parts of a node that has both roles know nothing of each other: its broker talks to its controller over
-//! connections like any other.
+//! In a combined node the two roles are independent: the broker reaches the controller over connections like
+//! any other broker.
 
 mod directories;
 mod dispatch;
@@ -40,27 +40,27 @@ use crate::replica::ReplicaManager;
 pub use open::{FormatError, NewCluster, OpenError};
 use stop::Stopping;
 
-/// Where a node stands, for people.
+/// Coarse state of a node, for display.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum NodeState {
-    /// It recovers, registers, catches up.
+    /// Recovering logs, registering or catching up.
     Starting,
-    /// It serves.
+    /// Serving requests.
     Running,
-    /// It runs, but the controllers take it for dead.
+    /// Running, but fenced by the controller.
     Fenced,
-    /// It leaves in an orderly way.
+    /// Shutting down cleanly.
     Stopping,
 }
 
-/// Which parts of a node an input may have changed, beside its connections.
+/// The components that an input may have changed, besides the connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Reach {
     Replicas,
     AnyPart,
 }
 
-/// The parts of a broker.
+/// The components of the broker role.
 #[derive(Clone)]
 struct Broker {
     lifecycle: BrokerLifecycle,
@@ -70,49 +70,49 @@ struct Broker {
     transactions: TransactionCoordinator,
     groups: GroupCoordinator,
     coordinators: CoordinatorTopics,
-    /// Whether the replicas follow the image: from the moment at which it holds this broker's own registration and all logs
-    /// are loaded.
+    /// True once the replicas follow the image, which requires the broker's own registration in it and all
+    /// logs loaded.
     follows_metadata: bool,
-    /// Whether the controller has unfenced it.
+    /// True once the controller has unfenced the broker.
     unfenced: bool,
-    /// Whether clients and brokers may come in: from the moment at which its own image shows that it is unfenced. Before
-    /// that, it might tell clients of a cluster without brokers, and some of them never come back from there.
+    /// True once the broker's own image shows it unfenced, which opens its listeners. Earlier it could report
+    /// a cluster without brokers, from which some clients never recover.
     open: bool,
 }
 
 impl Broker {
-    /// Learns where groups and transactional ids belong, if it does not know yet.
+    /// Reads the partition counts of the coordinators' topics, if they are not known yet.
     fn count_coordinators(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage) {
         self.coordinators.count(image);
         ctx.coordinators = self.coordinators;
     }
 }
 
-/// The parts of a controller.
+/// The components of the controller role.
 #[derive(Clone)]
 struct ControllerRole {
     controller: Controller,
     registrar: ControllerRegistrar,
 }
 
-/// What of a node the [`Ctx`] does not hold.
+/// The state of a node that is not borrowed by [`Ctx`].
 #[derive(Clone)]
 struct Core {
     cluster_id: Arc<str>,
     raft: Raft,
-    /// What is committed, as far as this node knows.
+    /// Committed metadata known to this node.
     image: MetadataImage,
-    /// What of it the other parts have not heard yet.
+    /// Changes to the image that have not been published to the other components yet.
     delta: ImageDelta,
     /// The epoch of the last record applied.
     image_epoch: i32,
     broker: Option<Broker>,
     controller: Option<ControllerRole>,
     stopping: Option<Stopping>,
-    /// What opening found, until the first call tells it.
+    /// Events from opening the node, emitted with the first input.
     news: Vec<Event>,
     start_at: Option<Instant>,
-    /// [`Core::deadline_of_others`] after the last input that may have reached them.
+    /// Cached [`Core::deadline_of_others`], updated after each input that may have changed it.
     others_due: Instant,
     halted: bool,
 }
@@ -125,13 +125,14 @@ pub struct Node {
     rng: Rng,
     net: Net,
     core: Core,
-    /// Asked for more often than it changes: the driver looks at it before and after each input.
+    /// Cached, because the driver reads it before and after every input.
     deadline: Option<Instant>,
 }
 
 impl Node {
-    /// Takes one input and puts everything that follows from it into `out`. It is total: bad bytes become an answer or a
-    /// closed connection. After [`Output::Halt`] or [`Output::Stopped`] it takes nothing any more.
+    /// Processes one input and appends all resulting outputs to `out`. Never fails: malformed bytes lead to
+    /// an error response or a closed connection. Inputs after [`Output::Halt`] or [`Output::Stopped`] are
+    /// ignored.
     pub fn handle(&mut self, now: Now, input: Input, disk: &mut dyn Disk, out: &mut Outputs) {
         let Node { config, codecs, rng, net, core, deadline } = self;
         if core.halted {
@@ -158,13 +159,13 @@ impl Node {
         *deadline = core.deadline(ctx.net);
     }
 
-    /// When to call [`Node::handle`] with [`Input::Timer`].
+    /// Returns the next time to call [`Node::handle`] with [`Input::Timer`].
     #[inline]
     pub fn deadline(&self) -> Option<Instant> {
         self.deadline
     }
 
-    /// The largest frame, in bytes without its size, that may come in on a listener.
+    /// Returns the maximum frame size on a listener, in bytes excluding the size prefix.
     pub fn frame_limit(&self, listener: Listener) -> usize {
         match listener {
             Listener::Broker | Listener::Client(_) | Listener::Controller => {
@@ -173,8 +174,8 @@ impl Node {
         }
     }
 
-    /// The listeners on which somebody may connect now. A broker opens its own once it knows that it is unfenced, and
-    /// closes it when it may leave; a controller's is open from the start.
+    /// Returns the listeners that currently accept connections. A broker's open once it knows that it is
+    /// unfenced, and close when it may shut down; a controller's is open from the start.
     pub fn listeners(&self) -> impl Iterator<Item = (Listener, &ListenerSpec)> {
         let open = |listener: &ListenerSpec| {
             if listener.controller { self.core.controller_open() } else { self.core.broker_open() }
@@ -187,8 +188,8 @@ impl Node {
         self.config.listeners.iter().enumerate().map(|(i, l)| (self.config.listener_at(i), l))
     }
 
-    /// Checks what must hold, everything: after a restart, now and then, and at the end. What a call touched is checked
-    /// at the end of each [`Node::handle`].
+    /// Checks all invariants: after a restart, periodically, and at the end of a run. [`Node::handle`] checks
+    /// only what the call touched.
     pub fn check_invariants(&self) {
         self.core.raft.check_invariants();
         if let Some(role) = &self.core.controller {
@@ -201,9 +202,8 @@ impl Node {
         }
     }
 
-    // --- looking, for people and checkers
+    // --- inspection, for display and checkers
 
-    /// Where the node stands.
     pub fn state(&self) -> NodeState {
         if self.core.stopping.is_some() {
             return NodeState::Stopping;
@@ -223,12 +223,11 @@ impl Node {
         &self.config
     }
 
-    /// The cluster's id.
     pub fn cluster_id(&self) -> &str {
         &self.core.cluster_id
     }
 
-    /// What is committed, as far as this node knows.
+    /// Returns the committed metadata known to this node.
     pub fn image(&self) -> &MetadataImage {
         &self.core.image
     }
@@ -243,7 +242,7 @@ impl Node {
         self.core.controller.as_ref().map(|role| &role.controller)
     }
 
-    /// Whether one of its log directories is offline: it takes it back only when it is started again.
+    /// Returns true if a log directory is offline. It comes back only with a restart.
     pub fn has_offline_log_dir(&self) -> bool {
         self.core.broker.as_ref().is_some_and(|broker| broker.replicas.has_offline_dir())
     }
@@ -253,18 +252,19 @@ impl Node {
         self.core.broker.as_ref().map(|broker| &broker.replicas)
     }
 
-    /// The transactions that it coordinates, if the node is a broker.
+    /// Returns the transaction coordinator, if the node is a broker.
     pub fn transactions(&self) -> Option<&TransactionCoordinator> {
         self.core.broker.as_ref().map(|broker| &broker.transactions)
     }
 
-    /// A group that it coordinates, with the coordinator's epoch; one that nobody knows is `Dead`.
+    /// Returns the coordinator epoch and a snapshot of a group that this node coordinates. An unknown group
+    /// is reported as `Dead`.
     pub fn group(&self, id: &str) -> Option<(i32, GroupView)> {
         let broker = self.core.broker.as_ref()?;
         broker.groups.group(&self.core.image, broker.coordinators.of_group(id)?, id)
     }
 
-    /// The id with which this process registers, if the node is a broker: drawn at each start.
+    /// Returns the random id with which this process registers, if the node is a broker.
     pub fn incarnation_id(&self) -> Option<wire::Uuid> {
         self.core.broker.as_ref().map(|broker| broker.lifecycle.identity().incarnation_id)
     }
@@ -276,14 +276,14 @@ impl Node {
 }
 
 impl Core {
-    /// The soonest deadline of all parts.
+    /// Returns the earliest deadline of all components.
     #[inline(always)]
     fn deadline(&self, net: &Net) -> Option<Instant> {
         let replicas = if let Some(broker) = &self.broker { broker.replicas.due() } else { Instant::NEVER };
         self.others_due.min(replicas).min(net.due()).if_ever().filter(|_| !self.halted)
     }
 
-    /// The same without connections and replicas.
+    /// Returns the earliest deadline of all components except connections and replicas.
     #[inline(never)]
     fn deadline_of_others(&self) -> Instant {
         let mut soonest = Instant::NEVER.or_sooner(self.start_at).or_sooner(self.raft.deadline());
@@ -299,7 +299,7 @@ impl Core {
             .or_sooner(broker.groups.deadline())
     }
 
-    /// What opening found is told with the first input.
+    /// Emits the events from opening the node. Called for the first input.
     #[cold]
     fn tell_news(&mut self, ctx: &mut Ctx<'_>) {
         self.start_at = None;
@@ -338,7 +338,7 @@ impl Core {
                 return Reach::Replicas;
             }
             (Arrived::Answer { call, version }, _) => {
-                self.outcome(ctx, call, CallOutcome::Answered { body: frame, version })
+                self.on_call_outcome(ctx, call, CallOutcome::Answered { body: frame, version })
             }
             (Arrived::Nothing, _) => {}
         }
@@ -421,7 +421,7 @@ impl Core {
         }
         if due(broker.lifecycle.deadline()) {
             let progress = broker.lifecycle.on_timer(ctx, offset);
-            self.progress(ctx, progress);
+            self.on_lifecycle_progress(ctx, progress);
         }
     }
 
@@ -434,9 +434,9 @@ impl Core {
         }
     }
 
-    /// What became of a request of this node.
+    /// Routes the outcome of an outgoing request to the component that sent it.
     #[inline(never)]
-    fn outcome(&mut self, ctx: &mut Ctx<'_>, call: Call, outcome: CallOutcome) {
+    fn on_call_outcome(&mut self, ctx: &mut Ctx<'_>, call: Call, outcome: CallOutcome) {
         use crate::lifecycle::LifecycleCall;
         let offset = self.image.offset;
         match (call, &mut self.broker, &mut self.controller) {
@@ -463,14 +463,14 @@ impl Core {
             }
             (Call::Lifecycle(call), Some(broker), _) => {
                 let progress = broker.lifecycle.handle_outcome(ctx, call, outcome, offset);
-                self.progress(ctx, progress);
+                self.on_lifecycle_progress(ctx, progress);
             }
             (call, ..) => unreachable!("{call:?} was sent by a role that this node does not have"),
         }
     }
 
-    /// The broker got further in its life.
-    fn progress(&mut self, ctx: &mut Ctx<'_>, progress: Option<Progress>) {
+    /// Reacts to a step in the broker's lifecycle.
+    fn on_lifecycle_progress(&mut self, ctx: &mut Ctx<'_>, progress: Option<Progress>) {
         let Some(broker) = &mut self.broker else { return };
         match progress {
             None => {}
@@ -493,7 +493,7 @@ impl Core {
         }
     }
 
-    /// Lets the replicas follow the metadata, once it is complete and all logs are loaded.
+    /// Starts applying metadata to the replicas, once it has caught up and all logs are loaded.
     fn follow_metadata(&mut self, ctx: &mut Ctx<'_>) {
         let Some(broker) = &mut self.broker else { return };
         let caught_up = broker.lifecycle.state() == BrokerState::Recovery;
@@ -514,7 +514,7 @@ impl Core {
         broker.lifecycle.set_ready_to_unfence(ctx.now.mono);
     }
 
-    /// Opens the doors of a broker that is unfenced, once its image shows it too.
+    /// Opens the listeners of an unfenced broker once its own image also shows it unfenced.
     fn open_doors(&mut self, id: i32) {
         if let Some(broker) = &mut self.broker
             && broker.unfenced
@@ -524,7 +524,7 @@ impl Core {
         }
     }
 
-    /// Whether [`Core::settle`] would find nothing to do, as after most frames.
+    /// Returns true if [`Core::drain_pending`] would have nothing to do, as after most frames.
     #[inline(always)]
     fn is_settled(&self, net: &Net) -> bool {
         let is_quiet = |broker: &Broker| {
@@ -539,7 +539,7 @@ impl Core {
             && self.broker.as_ref().is_none_or(is_quiet)
     }
 
-    /// Drains what the quorum, the connections and the replicas have to tell, until nothing is left.
+    /// Processes pending work from the quorum, the connections and the replicas until there is none left.
     #[inline(never)]
     fn settle(&mut self, ctx: &mut Ctx<'_>) {
         loop {
@@ -548,7 +548,7 @@ impl Core {
                 return;
             }
             if let Some((call, outcome)) = ctx.net.next_outcome() {
-                self.outcome(ctx, call, outcome);
+                self.on_call_outcome(ctx, call, outcome);
             } else if let Some((conn, listener, frame)) = ctx.net.next_request(ctx.out) {
                 self.request(ctx, conn, listener, &frame);
             } else if !signalled && !self.directories_failed(ctx) && !self.coordinators_advanced(ctx) {
@@ -559,14 +559,14 @@ impl Core {
         self.go_on_stopping(ctx);
     }
 
-    /// Coordinators carry on what is committed by now. Whether there was anything.
+    /// Lets the coordinators complete committed writes. Returns true if they did anything.
     fn coordinators_advanced(&mut self, ctx: &mut Ctx<'_>) -> bool {
         let Some(Broker { transactions, groups, replicas, .. }) = &mut self.broker else { return false };
         let advanced = transactions.advance(ctx, replicas, &self.image);
         groups.advance(&mut Parts { ctx, image: &self.image, replicas }) || advanced
     }
 
-    /// Log directories that failed since the last look. Whether there were any.
+    /// Handles log directories that have failed since the last call. Returns true if there were any.
     fn directories_failed(&mut self, ctx: &mut Ctx<'_>) -> bool {
         let Some(broker) = &mut self.broker else { return false };
         let failed = broker.replicas.take_failed_dirs();
@@ -584,7 +584,7 @@ impl Core {
         true
     }
 
-    /// The node stops itself, as Kafka's fault handlers do.
+    /// Halts the node, as Kafka's fault handlers do.
     fn halt(&mut self, ctx: &mut Ctx<'_>, why: impl Into<String>) {
         if !self.halted {
             self.halted = true;
@@ -592,7 +592,7 @@ impl Core {
         }
     }
 
-    /// The checks at the end of each call: of what concerns several parts, and costs nothing.
+    /// Checks the cheap cross-component invariants at the end of each call.
     #[inline(never)]
     fn check_after(&self, ctx: &Ctx<'_>) {
         if self.halted {
@@ -603,7 +603,7 @@ impl Core {
         {
             assert!(
                 epoch <= self.raft.epoch(),
-                "the controller is active in epoch {epoch}, which is to come"
+                "the controller is active in epoch {epoch}, which is ahead of the quorum's epoch"
             );
             let me = ctx.config.node_id;
             assert!(ctx.net.active_controller().is_some_and(|p| p == crate::net::Peer::Controller(me)));
@@ -611,7 +611,7 @@ impl Core {
         let committed = self.raft.high_watermark().unwrap_or(0);
         assert!(
             self.image.offset < committed.max(1) || committed == 0,
-            "the image is ahead of what is committed"
+            "the image is ahead of the high watermark"
         );
     }
 }

@@ -1,4 +1,4 @@
-//! Formatting the directories of a new node, and opening those of one that was there before.
+//! Formatting the directories of a new node, and opening an existing one.
 
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
@@ -27,73 +27,65 @@ use crate::raft::format::{FormatOptions, default_bootstrap_records};
 use crate::raft::{self, Raft, RaftConfig, VoterSet};
 use crate::replica::{Loader, ReplicaManager, StoredSettings};
 
-/// Why a node could not be formatted.
+/// Error from formatting a node.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FormatError {
-    /// A directory has been formatted before: nothing was changed.
+    /// A directory is already formatted. Nothing was changed.
     #[error(
         "Log directory {0} is already formatted. Use --ignore-formatted to ignore this directory and format the others."
     )]
     AlreadyFormatted(String),
-    /// The disk failed.
     #[error("{0}")]
     Disk(#[from] DiskError),
 }
 
-/// What the nodes of a new cluster are formatted with.
+/// Parameters for formatting the nodes of a new cluster.
 #[derive(Clone, Debug)]
 pub struct NewCluster {
     /// The cluster's id: 22 characters of base64.
     pub id: String,
-    /// The first voters of a dynamic quorum (KIP-853); absent where `controller.quorum.voters` names them.
+    /// Initial voters of a dynamic quorum (KIP-853); `None` if `controller.quorum.voters` lists them.
     pub voters: Option<VoterSet>,
 }
 
-/// Why a node could not be opened.
+/// Error from opening a node.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OpenError {
     /// The directory was never formatted.
     #[error("No `meta.properties` found in {0} (have you run `kafka-storage.sh` to format the directory?)")]
     NotFormatted(String),
-    /// The directory belongs to another node or to another cluster.
+    /// The directory belongs to another node.
     #[error(
         "Stored node id {stored} doesn't match previous node id {configured} in {dir}/meta.properties. If you moved \
              your data, make sure your configured node id matches. If you intend to create a new node, you should \
              remove all data in your data directories."
     )]
     OtherNode {
-        /// The directory.
         dir: String,
-        /// As configured.
         configured: i32,
-        /// As stored.
         stored: i32,
     },
-    /// The directories do not agree on their cluster.
+    /// The directories have different cluster ids.
     #[error("Invalid cluster.id in: {dir}/meta.properties. Expected {expected}, but read {stored}")]
     OtherCluster {
-        /// The directory.
         dir: String,
-        /// That of the other directories.
+        /// Cluster id of the other directories.
         expected: String,
-        /// As stored.
         stored: String,
     },
     /// The directory of the metadata log could not be read.
     #[error("Encountered I/O error in metadata log directory {dir}. Cannot continue. ({error})")]
     MetadataDir {
-        /// The directory.
         dir: String,
-        /// What the disk says.
         error: LogError,
     },
     /// None of the log directories could be read.
     #[error("Shutdown broker because none of the specified log dirs from {0} can be created or validated")]
     NoLogDir(String),
-    /// A file of a log directory is not what it should be.
+    /// A file in a log directory is malformed.
     #[error("{0}")]
     Log(#[from] LogError),
-    /// The records with which a new cluster begins could not be read.
+    /// The bootstrap records could not be read.
     #[error("{0}")]
     Bootstrap(String),
     /// The metadata log could not be opened.
@@ -105,11 +97,8 @@ pub enum OpenError {
          copied, remove the line directory.id from the copy: a new ID is generated at the next start."
     )]
     DuplicateDirectoryId {
-        /// The id.
         id: Uuid,
-        /// One directory.
         first: String,
-        /// The other one.
         second: String,
     },
     /// A directory has one of the ids that Kafka reserves.
@@ -118,9 +107,7 @@ pub enum OpenError {
          new ID is generated at the next start."
     )]
     ReservedDirectoryId {
-        /// The id.
         id: Uuid,
-        /// The directory.
         dir: String,
     },
     /// A `meta.properties` of version 0 does not name the node.
@@ -140,7 +127,7 @@ pub enum OpenError {
 }
 
 impl OpenError {
-    /// The same with the directories as people know them: paths of a [`Disk`] begin at its root.
+    /// Rewrites the directory paths for display, since the paths of a [`Disk`] are relative to its root.
     pub fn with_dirs(mut self, known_as: impl Fn(&str) -> String) -> OpenError {
         match &mut self {
             OpenError::NotFormatted(dir)
@@ -163,9 +150,9 @@ impl OpenError {
 }
 
 impl Node {
-    /// Formats the log directories of a new node, as `kafka-storage format` does: `meta.properties` in each of them, with
-    /// directory ids drawn from `seed`, and what the metadata log of a new cluster begins with. All of it is durable
-    /// when the tickets have come back.
+    /// Formats the log directories of a new node, as `kafka-storage format` does: writes `meta.properties` to
+    /// each, with directory ids generated from `seed`, and the initial contents of the metadata log.
+    /// Everything is durable once the returned tickets have completed.
     pub fn format(
         config: &NodeConfig,
         cluster: &NewCluster,
@@ -181,7 +168,7 @@ impl Node {
                 return Err(FormatError::AlreadyFormatted(dir.to_string()));
             }
             let mut id = random_uuid(&mut rng);
-            // The first voters of a dynamic quorum are known by the directories of their metadata logs.
+            // The initial voters of a dynamic quorum are identified by their metadata log directory ids.
             let voters = cluster.voters.as_ref().filter(|_| dir == config.metadata.dir);
             if let Some(voter) = voters.and_then(|v| v.node(config.node_id)) {
                 id = voter.key.directory_id;
@@ -200,14 +187,14 @@ impl Node {
         Ok(raft::format::format(disk, codecs, &options)?)
     }
 
-    /// Whether the log directories are those of this node, and of one cluster. [`Node::open`] checks it as well, but by
-    /// then it has begun to use some of them.
+    /// Checks that the log directories belong to this node and to one cluster. [`Node::open`] checks this
+    /// too, but only after it has started using some of them.
     pub fn check_directories(config: &NodeConfig, disk: &mut dyn Disk) -> Result<(), OpenError> {
         read_directories(config, disk, LogDir::look).map(drop)
     }
 
-    /// Gives an id to each directory whose `meta.properties` has none, as Kafka does at a start. [`Node::open`] may follow
-    /// when the tickets have come back.
+    /// Assigns an id to each directory whose `meta.properties` has none, as Kafka does at startup. Call
+    /// [`Node::open`] after the returned tickets have completed.
     pub fn assign_directory_ids(
         config: &NodeConfig,
         seed: [u8; 32],
@@ -217,14 +204,14 @@ impl Node {
         let mut tickets = Vec::new();
         for mut dir in read_directories(config, disk, LogDir::look)?.online {
             if dir.directory_id().is_none() {
-                let cluster_id = dir.cluster_id().expect("it was verified").to_string();
+                let cluster_id = dir.cluster_id().expect("read_directories verified the cluster id").to_string();
                 tickets.push(dir.write_meta(disk, &cluster_id, config.node_id, random_uuid(&mut rng)));
             }
         }
         Ok(tickets)
     }
 
-    /// Opens a node over what its disk holds. `seed` is that of this incarnation's own stream of chance.
+    /// Opens a node from its disk. `seed` seeds the RNG of this incarnation.
     pub fn open(
         config: NodeConfig,
         seed: [u8; 32],
@@ -243,7 +230,7 @@ impl Node {
         let bootstrap = raft::format::read_bootstrap(disk, &*codecs, &config.metadata.dir);
         let bootstrap = bootstrap.map_err(OpenError::Bootstrap)?;
         let incarnation_id = random_uuid(&mut rng);
-        // As in Kafka, only `log.dirs` get the mark of a clean shutdown.
+        // As in Kafka, only `log.dirs` get the clean shutdown marker.
         let clean = dirs
             .iter()
             .filter(|d| !config.roles.broker || config.log_dirs.contains(&d.path))
@@ -252,7 +239,7 @@ impl Node {
             controller: Controller::new(&config, cluster_id.clone(), bootstrap),
             registrar: ControllerRegistrar::new(incarnation_id),
         });
-        // What the replicas tell of their recovery is news of the first call.
+        // Events from log recovery are emitted with the first input.
         let mut out = Outputs::new(0);
         for error in errors {
             out.event(|| Event::Warning { text: error.to_string() });
@@ -286,7 +273,7 @@ impl Node {
         });
         let told = out.items.into_iter().map(|item| match item {
             Output::Event(event) => event,
-            other => unreachable!("opening replicas puts out events only, not {other:?}"),
+            other => unreachable!("opening replicas must output only events, not {other:?}"),
         });
         let news: Vec<Event> = told.chain([Event::Started { clean }]).collect();
         let core = Core {
@@ -309,13 +296,14 @@ impl Node {
     }
 }
 
-/// The broker epoch that every directory was closed with, if they were all closed cleanly and agree.
+/// Returns the broker epoch of the last shutdown, if all directories were closed cleanly with the same epoch.
 fn previous_epoch(dirs: &[LogDir]) -> Option<i64> {
     let first = dirs.first()?.clean_broker_epoch?;
     dirs.iter().all(|d| d.clean_broker_epoch == Some(first)).then_some(first)
 }
 
-/// A random UUID whose text does not begin with a dash, which command lines would take for an option.
+/// Returns a random UUID whose string form does not start with a dash, which command lines would parse as an
+/// option.
 fn random_uuid(rng: &mut Rng) -> Uuid {
     loop {
         let mut bytes = [0; 16];

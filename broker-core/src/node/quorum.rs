@@ -1,4 +1,5 @@
-//! What the quorum tells: commits, snapshots, leaders. The image, and everybody who follows it.
+//! Handles the quorum's signals (commits, snapshots, leader changes), updates the image, and publishes it to
+//! the other components.
 
 use wire::drive::Endpoint;
 use wire::records::MetadataRecord;
@@ -12,7 +13,7 @@ use crate::net::Peer;
 use crate::raft::{Signal, SnapshotError};
 
 impl Core {
-    /// Takes what the quorum signalled. Whether there was anything.
+    /// Processes the quorum's pending signals. Returns true if there were any.
     pub(super) fn take_signals(&mut self, ctx: &mut Ctx<'_>) -> bool {
         let signals = self.raft.take_signals();
         if signals.is_empty() {
@@ -52,7 +53,7 @@ impl Core {
             return self
                 .halt(ctx, alloc::format!("Error replaying metadata log record at offset {offset}: {e}"));
         }
-        // Batches of the quorum's own have offsets too.
+        // Control batches also advance the offset.
         self.image.offset = last_offset;
         self.image_epoch = epoch;
         if let Some(role) = &mut self.controller {
@@ -86,7 +87,7 @@ impl Core {
         }
     }
 
-    /// Tells everybody who follows the image what changed in it.
+    /// Publishes the image's changes to the components that follow it.
     fn publish(&mut self, ctx: &mut Ctx<'_>) {
         if self.delta.is_empty() {
             return;
@@ -138,7 +139,7 @@ impl Core {
     }
 }
 
-/// Where a broker is to be found by other brokers.
+/// Updates the inter-broker endpoint of a broker from the image.
 fn set_endpoint(ctx: &mut Ctx<'_>, image: &MetadataImage, id: i32) {
     let name = ctx.config.broker_listener().map_or("PLAINTEXT", |l| l.name.as_str());
     match image.broker(id).and_then(|b| b.listener(name)) {

@@ -1,5 +1,5 @@
-//! Leaving in an orderly way: the broker asks the controller, closes its logs and marks them clean; then the controller
-//! resigns and the quorum hands over; then the process may end.
+//! Clean shutdown. The broker performs a controlled shutdown, closes its logs and marks them clean; then the
+//! quorum hands over leadership and the controller resigns; then the process may exit.
 //!
 //! The order is that of `BrokerServer.shutdown` and `ControllerServer.shutdown`.
 
@@ -8,41 +8,41 @@ use crate::ctx::Ctx;
 use crate::event::Event;
 use crate::io::Output;
 
-/// How far a shutdown is.
+/// Phase of a shutdown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Step {
     /// The controller moves leaderships away; the broker still serves.
     ControlledShutdown,
     /// Replicas flush and close.
     Replicas,
-    /// The quorum hands over.
+    /// The quorum hands over leadership.
     Quorum,
     /// The metadata log flushes.
     MetadataLog,
-    /// Done.
     Stopped,
 }
 
-/// A shutdown under way.
+/// A shutdown in progress.
 #[derive(Clone)]
 pub(super) struct Stopping {
     step: Step,
 }
 
 impl Stopping {
-    /// Whether the broker still answers.
+    /// Returns true while the broker still handles requests.
     pub(super) fn still_serves(&self) -> bool {
         self.step == Step::ControlledShutdown
     }
 
-    /// Whether the controller still answers: other nodes may need it for as long as the quorum has not handed over.
+    /// Returns true while the controller still handles requests, which other nodes may need until the quorum
+    /// has handed over.
     pub(super) fn controller_serves(&self) -> bool {
         self.step <= Step::Quorum
     }
 }
 
 impl Core {
-    /// SIGTERM. A second one changes nothing.
+    /// Handles SIGTERM. A second one has no effect.
     pub(super) fn begin_stop(&mut self, ctx: &mut Ctx<'_>) {
         if self.stopping.is_some() {
             return;
@@ -52,13 +52,13 @@ impl Core {
             Some(broker) => {
                 broker.replicas.begin_controlled_shutdown();
                 let progress = broker.lifecycle.begin_controlled_shutdown(ctx);
-                self.progress(ctx, progress);
+                self.on_lifecycle_progress(ctx, progress);
             }
             None => self.stop_quorum(ctx),
         }
     }
 
-    /// The controller let the broker go, or it has waited long enough: its logs are closed.
+    /// Closes the broker's logs, after the controller has allowed the shutdown or the wait has timed out.
     pub(super) fn broker_may_stop(&mut self, ctx: &mut Ctx<'_>) {
         let stopping = self.stopping.get_or_insert(Stopping { step: Step::Replicas });
         stopping.step = Step::Replicas;
@@ -79,7 +79,7 @@ impl Core {
         self.raft.shutdown(ctx);
     }
 
-    /// Takes the next step once the last one is done.
+    /// Moves to the next phase once the current one is done.
     pub(super) fn go_on_stopping(&mut self, ctx: &mut Ctx<'_>) {
         loop {
             let Some(stopping) = &mut self.stopping else { return };

@@ -1,8 +1,8 @@
-//! What clients produce, fetch and change, measured and held to their quotas (`ClientQuotaManager`,
+//! Enforces client quotas on produced bytes, fetched bytes and partition mutations (`ClientQuotaManager`,
 //! `ControllerMutationQuotaManager`).
 //!
-//! Whoever went over a quota is told for how long it has to wait, and its connection is muted for that time (KIP-219).
-//! While nobody has a quota nothing is measured.
+//! A client that exceeds a quota gets a throttle time in its response, and its connection is muted for that
+//! time (KIP-219). Nothing is measured while no quota is set.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -16,30 +16,28 @@ use crate::config::NodeConfig;
 use crate::config::quota::Samples;
 use crate::metadata::ClientQuotasImage;
 
-/// What was not used for so long is forgotten.
+/// Sensors that are idle for this long are removed.
 const INACTIVE: Nanos = Nanos::from_secs(3_600);
-/// How often that is looked for, at most.
+/// Minimum interval between scans for idle sensors.
 const SWEEP: Nanos = Nanos::from_secs(30);
 
-/// A quota that was violated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// How long the client has to wait.
     pub throttle: Nanos,
-    /// Which quota it is, as `kafka-configs` calls it.
+    /// Name of the quota in `kafka-configs`.
     pub quota: &'static str,
-    /// Whether the client did not go over this quota before.
+    /// True if this is the client's first violation of this quota.
     pub first: bool,
 }
 
 impl Violation {
-    /// The time to wait as responses tell it.
+    /// Returns the throttle time for the response's `throttle_time_ms` field.
     pub fn throttle_ms(&self) -> i32 {
         self.throttle.as_millis() as i32
     }
 }
 
-/// One measurement, of all who share it.
+/// Usage measurement shared by all clients with the same tags.
 #[derive(Clone, Debug)]
 struct Sensor<M> {
     user: Arc<str>,
@@ -47,7 +45,7 @@ struct Sensor<M> {
     bound: Option<Bound>,
     measured: M,
     last_used: Instant,
-    /// It was told to wait since it has this bound.
+    /// True if a client has been throttled since the current bound was set.
     throttled: bool,
 }
 
@@ -57,7 +55,7 @@ impl<M> Sensor<M> {
     }
 
     fn violated(&mut self, quota: &'static str, throttle: Nanos) -> Option<Violation> {
-        // A violation of less than half a millisecond rounds to nothing.
+        // A throttle time below half a millisecond rounds to zero.
         if throttle == Nanos::ZERO {
             return None;
         }
@@ -66,13 +64,13 @@ impl<M> Sensor<M> {
     }
 }
 
-/// One kind of quota.
+/// Limits and sensors for one kind of quota.
 #[derive(Clone, Debug)]
 struct Manager<M> {
     key: &'static str,
     samples: Samples,
     limits: Limits,
-    /// Sorted.
+    /// Sorted by tags.
     sensors: Vec<Sensor<M>>,
     swept_at: Instant,
 }
@@ -83,7 +81,7 @@ impl<M> Manager<M> {
         Manager { key, samples, limits, sensors: Vec::new(), swept_at: Instant::default() }
     }
 
-    /// Takes what the metadata says; what was measured stays.
+    /// Applies the quotas in the metadata, keeping the recorded usage.
     fn update(&mut self, image: &ClientQuotasImage) {
         self.limits = Limits::of(image, self.key);
         for sensor in &mut self.sensors {
@@ -120,7 +118,8 @@ impl<M> Manager<M> {
         self.sensors.partition_point(|sensor| sensor.tags() < tags)
     }
 
-    /// Forgets who was not there for an hour, so that client ids that come and go do not fill the memory.
+    /// Removes sensors that have been idle for an hour, so that short-lived client ids do not leak memory.
+    /// Returns true if the scan ran.
     fn sweep(&mut self, now: Instant) -> bool {
         if now.since(self.swept_at) < SWEEP {
             return false;
@@ -151,7 +150,7 @@ pub struct ClientQuotas {
 }
 
 impl ClientQuotas {
-    /// Nobody has a quota.
+    /// Creates the state with no quotas set.
     pub fn new(config: &NodeConfig) -> ClientQuotas {
         let number = |key| u32::try_from(config.static_number(key)).unwrap_or(1).max(1);
         let samples =
@@ -168,13 +167,13 @@ impl ClientQuotas {
         }
     }
 
-    /// Whether anybody has a quota that is measured.
+    /// Returns true if any enforced quota is set.
     #[inline]
     pub fn enabled(&self) -> bool {
         self.enabled
     }
 
-    /// Takes what the metadata says.
+    /// Applies the quotas in the metadata.
     pub fn update(&mut self, image: &ClientQuotasImage) {
         self.produce.update(image);
         self.fetch.update(image);
@@ -184,7 +183,7 @@ impl ClientQuotas {
             .any(|limits| !limits.is_empty());
     }
 
-    /// A client's Produce request of so many bytes is answered.
+    /// Records a Produce request of `bytes` bytes.
     pub fn produced(&mut self, now: Instant, client_id: &str, bytes: usize) -> Option<Violation> {
         if self.produce.limits.is_empty() {
             return None;
@@ -192,8 +191,8 @@ impl ClientQuotas {
         self.produce.record(now, client_id, bytes as i64)
     }
 
-    /// A client's Fetch would be answered with so many bytes. If that goes over its quota it is to be answered with
-    /// none, and those are not counted.
+    /// Records a fetch response of `bytes` bytes. On a violation the response must be sent empty, and the
+    /// bytes are not counted.
     pub fn fetched(&mut self, now: Instant, client_id: &str, bytes: usize) -> Option<Violation> {
         if self.fetch.limits.is_empty() {
             return None;
@@ -205,8 +204,8 @@ impl ClientQuotas {
         violation
     }
 
-    /// How many bytes a Fetch may give to a client that has fetched nothing of late; with more it would be throttled
-    /// for ever.
+    /// Returns the largest fetch response that a client without recent usage can get. A larger one would be
+    /// throttled forever.
     pub fn most_to_fetch(&mut self, now: Instant, client_id: &str) -> Option<u64> {
         if self.fetch.limits.is_empty() {
             return None;
@@ -216,7 +215,7 @@ impl ClientQuotas {
         Some(bound.times_seconds(u64::from(num - 1) * u64::from(seconds)))
     }
 
-    /// The quota that a client's request to make or delete partitions is held to.
+    /// Returns the quota for a request that creates or deletes partitions.
     pub fn mutations(
         &mut self,
         now: Instant,
@@ -238,10 +237,11 @@ impl ClientQuotas {
     }
 }
 
-/// What `controller_mutation_rate` says to the partitions that one request makes or deletes (KIP-599).
+/// Applies `controller_mutation_rate` to the partitions that one request creates or deletes (KIP-599).
 pub struct MutationQuota<'a> {
     sensor: Option<&'a mut Sensor<TokenBucket>>,
-    /// Once the quota is exhausted, nothing more is done. Otherwise it is done, and the client told to wait.
+    /// If true, mutations are rejected once the quota is exhausted. Otherwise they are applied and the client
+    /// is throttled.
     strict: bool,
     now: Instant,
     violation: Option<Violation>,
@@ -256,7 +256,7 @@ impl MutationQuota<'_> {
     pub const UNBOUNDED: MutationQuota<'static> =
         MutationQuota { sensor: None, strict: false, now: Instant(0), violation: None };
 
-    /// So many partitions shall be made or deleted.
+    /// Records the creation or deletion of `partitions` partitions.
     pub fn record(&mut self, partitions: usize) -> Result<(), QuotaExceeded> {
         let Some(sensor) = &mut self.sensor else { return Ok(()) };
         let Some(bound) = sensor.bound else { return Ok(()) };
@@ -274,7 +274,7 @@ impl MutationQuota<'_> {
         if refused { Err(QuotaExceeded) } else { Ok(()) }
     }
 
-    /// The violation that the answer has to tell.
+    /// Returns the violation to report in the response.
     pub fn violation(&self) -> Option<Violation> {
         self.violation
     }
@@ -300,7 +300,7 @@ mod tests {
         quotas
     }
 
-    /// Client ids with a quota.
+    /// Builds an image from client ids and their quotas.
     fn image(set: &[(&str, &str, u32)]) -> ClientQuotasImage {
         let mut image = ClientQuotasImage::default();
         for &(client_id, key, value) in set {
@@ -356,7 +356,7 @@ mod tests {
             let done = quota.record(partitions).is_ok();
             (done, quota.violation().map_or(0, |v| v.throttle_ms()))
         };
-        // Eleven seconds' worth of tokens are there.
+        // The bucket starts with eleven seconds' worth of tokens.
         let mut strict = quotas(&[("a", "controller_mutation_rate", 2)]);
         assert_eq!(create(&mut strict, 0, 6, 30), (true, 0), "not exhausted when it came");
         assert_eq!(create(&mut strict, 0, 6, 1), (false, 4_000));

@@ -1,18 +1,18 @@
-//! Which quota is in force for a user and a client id (`ClientQuotaManager.DefaultQuotaCallback`).
+//! Resolves the quota that applies to a user and client id (`ClientQuotaManager.DefaultQuotaCallback`).
 //!
-//! Of the quotas that a client could fall under, the first of these is in force, and nothing else:
+//! Only the first matching quota in this order applies:
 //!
 //! 1. user and client id
-//! 2. user and the default of client ids
+//! 2. user and default client id
 //! 3. user
-//! 4. the default of users, and client id
-//! 5. the default of users and of client ids
-//! 6. the default of users
+//! 4. default user and client id
+//! 5. default user and default client id
+//! 6. default user
 //! 7. client id
-//! 8. the default of client ids
+//! 8. default client id
 //!
-//! A quota of a user is shared by the user's clients, one of a client id by the users who use it; a default is a quota
-//! for each.
+//! A user quota is shared by all of the user's clients, and a client id quota by all users of that id. A
+//! default quota applies to each user or client id separately.
 
 use core::cmp::Ordering;
 
@@ -25,14 +25,14 @@ use crate::metadata::{ClientQuotasImage, QuotaEntity};
 /// The user of a connection that did not authenticate.
 pub const ANONYMOUS: &str = "ANONYMOUS";
 
-/// One part of what has a quota.
+/// One component (user or client id) of a quota entity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Part<T> {
-    /// It is not limited by this part.
+    /// The entity does not have this component.
     Absent,
-    /// Whoever has no quota of their own.
+    /// Matches any name without a quota of its own.
     Default,
-    /// Who has this name.
+    /// Matches this name.
     Named(T),
 }
 
@@ -46,12 +46,10 @@ impl Part<Arc<str>> {
     }
 }
 
-/// Who shares one measurement: user and client id, each empty where it makes no difference.
+/// Key of a shared usage measurement. A field is empty if the quota does not depend on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Tags<'a> {
-    /// The user.
     pub user: &'a str,
-    /// The client id.
     pub client_id: &'a str,
 }
 
@@ -65,13 +63,14 @@ struct Limit {
 /// All quotas of one kind.
 #[derive(Clone, Debug, Default)]
 pub struct Limits {
-    /// Sorted.
+    /// Sorted by user, then client id.
     limits: Vec<Limit>,
     /// Bits of [`levels`].
     levels: u8,
 }
 
-/// Of whom there are quotas (`QuotaTypes`): where there are only such of one level, that level alone is looked at.
+/// Bit flags for the levels at which quotas exist (`QuotaTypes`). If only one level is in use, lookups skip
+/// the others.
 mod levels {
     pub(super) const CLIENT_ID: u8 = 1;
     pub(super) const USER: u8 = 2;
@@ -79,14 +78,14 @@ mod levels {
 }
 
 impl Limits {
-    /// The quotas with this key, for example `producer_byte_rate`.
+    /// Collects the quotas with this key, for example `producer_byte_rate`.
     pub fn of(image: &ClientQuotasImage, key: &str) -> Limits {
         let mut limits = Limits::default();
         for (entity, quotas) in &image.entities {
             let Some(&bits) = quotas.get(key) else { continue };
             let (user, client_id) = (part(entity, "user"), part(entity, "client-id"));
             limits.levels |= match (&user, &client_id) {
-                // Of an address: no quota of a client.
+                // An IP quota, which does not apply to clients.
                 (Part::Absent, Part::Absent) => continue,
                 (Part::Absent, _) => levels::CLIENT_ID,
                 (_, Part::Absent) => levels::USER,
@@ -98,12 +97,11 @@ impl Limits {
         limits
     }
 
-    /// Whether there are none.
     pub fn is_empty(&self) -> bool {
         self.limits.is_empty()
     }
 
-    /// By whom a client is measured (`quotaMetricTags`).
+    /// Returns the tags under which a client's usage is measured (`quotaMetricTags`).
     pub fn tags<'a>(&self, user: &'a str, client_id: &'a str) -> Tags<'a> {
         let both = Tags { user, client_id };
         let of_user = Tags { user, client_id: "" };
@@ -127,7 +125,7 @@ impl Limits {
         found.map_or(of_client_id, |(_, _, tags)| tags)
     }
 
-    /// What those may do who are measured together (`quotaLimit`); absent if they may do anything.
+    /// Returns the bound for these tags (`quotaLimit`), or `None` if they are unlimited.
     pub fn limit(&self, tags: Tags<'_>) -> Option<Bound> {
         use Part::{Absent, Default, Named};
         let (user, client_id) = (Named(tags.user), Named(tags.client_id));
@@ -167,7 +165,8 @@ mod tests {
     use super::*;
     use alloc::vec;
 
-    /// `user=ann client-id=*` and a value, `*` for the default.
+    /// Builds an image from entities such as `user=ann client-id=*` and their values. `*` is the default
+    /// entity.
     fn image(quotas: &[(&str, u32)]) -> ClientQuotasImage {
         let mut image = ClientQuotasImage::default();
         for &(entity, value) in quotas {
@@ -188,7 +187,7 @@ mod tests {
         limits.limit(limits.tags(user, client_id))
     }
 
-    /// All levels at once, the first the strongest.
+    /// One quota on each level, in order of precedence.
     const ALL: [(&str, u32); 8] = [
         ("user=ann client-id=c", 1),
         ("user=ann client-id=*", 2),
@@ -202,7 +201,7 @@ mod tests {
 
     #[test]
     fn the_first_level_that_fits_is_in_force() {
-        // Quotas are taken away from the strongest on: the next one is in force.
+        // Remove quotas in order of precedence; each time the next one applies.
         for from in 0..ALL.len() {
             let expected = Some(Bound::per_second(u64::from(ALL[from].1)));
             assert_eq!(in_force(&ALL[from..], "ann", "c"), expected, "without the first {from}");
@@ -218,12 +217,13 @@ mod tests {
             let expected = expected.map(Bound::per_second);
             assert_eq!(in_force(&ALL, user, client_id), expected, "{user} {client_id}");
         }
-        // A user's quota comes before any client id's, and a user without one falls through to the client id.
+        // A user quota takes precedence over a client id quota. A user without one falls through to the
+        // client id.
         let users_and_ids = [("user=ann", 3), ("client-id=c", 7)];
         assert_eq!(in_force(&users_and_ids, "ann", "c"), Some(Bound::per_second(3)));
         assert_eq!(in_force(&users_and_ids, "bob", "c"), Some(Bound::per_second(7)));
         assert_eq!(in_force(&users_and_ids, "bob", "d"), None);
-        // No quota is one of the client that has no client id.
+        // No client id quota applies to an empty client id.
         assert_eq!(in_force(&[("client-id=*", 8)], "bob", ""), None);
         assert_eq!(in_force(&[("user=*", 6)], "bob", ""), Some(Bound::per_second(6)));
     }

@@ -1,12 +1,12 @@
-//! Quotas: what is measured of clients and of replication, and held to a bound.
+//! Client and replication quotas.
 //!
-//! [`rate`] is Kafka's way to measure a rate over the samples of the last seconds, and to say for how long somebody who
-//! went over a bound has to wait. [`limits`] says which quota is in force for a client, and [`clients`] measures what
-//! clients produce, fetch and change, as `ClientQuotaManager` and `ControllerMutationQuotaManager` do.
+//! [`rate`] implements Kafka's sampled rates and the computation of throttle times. [`limits`] resolves which
+//! quota applies to a client. [`clients`] measures produced bytes, fetched bytes and partition mutations, as
+//! `ClientQuotaManager` and `ControllerMutationQuotaManager` do.
 //!
-//! `request_percentage` limits the share of a broker's threads that a client's requests take. A node has no clock: an
-//! input is handled at one instant, and what that costs the host is the driver's. So this quota is kept and told, and
-//! never violated. Nor is `connection_creation_rate`, which limits addresses.
+//! `request_percentage` limits a client's share of broker thread time. A node has no clock and handles each
+//! input at a single instant, so only the driver could measure that. This quota is therefore stored and
+//! reported but never enforced. The same holds for `connection_creation_rate`, which applies to IP addresses.
 
 pub mod clients;
 pub mod limits;

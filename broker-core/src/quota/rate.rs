@@ -1,8 +1,8 @@
-//! A rate over the samples of the last seconds, what of it goes over a bound, and for how long to wait then.
+//! Sampled rates, token buckets and throttle times.
 //!
-//! `Rate`, `SimpleRate`, `SampledStat`, `TokenBucket` and `QuotaUtils` of Kafka, in integers: amounts are whole, bounds are
-//! counted in millionths, time in milliseconds. Where Kafka divides and compares doubles, this multiplies and compares
-//! exactly.
+//! Integer versions of Kafka's `Rate`, `SimpleRate`, `SampledStat`, `TokenBucket` and `QuotaUtils`. Amounts
+//! are whole numbers, bounds are in millionths, and times are in milliseconds. Where Kafka divides and
+//! compares doubles, this module multiplies and compares exactly.
 
 use alloc::vec::Vec;
 
@@ -10,31 +10,31 @@ use wire::drive::{Instant, Nanos};
 
 use crate::config::quota::Samples;
 
-/// What a rate may be at most, per second, in millionths. It is never zero.
+/// Upper bound of a rate, in millionths per second. Never zero.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Bound(u128);
 
 const MILLION: u128 = 1_000_000;
 
 impl Bound {
-    /// So many per second. A bound below one in a million is one in a million.
+    /// Creates a bound of `bound` units per second. Zero becomes one millionth.
     pub const fn per_second(bound: u64) -> Bound {
         if bound == 0 { Bound(1) } else { Bound(bound as u128 * MILLION) }
     }
 
-    /// The bits of an IEEE 754 double, as quotas come in metadata.
+    /// Converts the bits of an IEEE 754 double, which is how quotas are stored in the metadata.
     pub fn from_double_bits(bits: u64) -> Bound {
-        // A cast saturates, and makes zero of what is no number.
+        // The cast saturates and converts NaN to zero.
         Bound(((f64::from_bits(bits) * 1e6 + 0.5) as u128).clamp(1, u128::from(u64::MAX) * MILLION))
     }
 
-    /// The bound times so many seconds, in whole units, rounded down.
+    /// Returns the amount allowed in `seconds` seconds, rounded down.
     pub fn times_seconds(self, seconds: u64) -> u64 {
         u64::try_from(self.0.saturating_mul(u128::from(seconds)) / MILLION).unwrap_or(u64::MAX)
     }
 }
 
-/// What was recorded during a part of the time.
+/// Total recorded during one sample interval.
 #[derive(Clone, Copy, Debug)]
 struct Sample {
     total: i64,
@@ -48,12 +48,12 @@ impl Sample {
     }
 }
 
-/// Over which time a rate is taken while there are fewer samples than there may be.
+/// Minimum time span over which a rate is computed while the window is not yet full.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Elapsed {
-    /// As if all samples but the current one had been there before (`Rate`).
+    /// Assume that all samples but the current one already existed (`Rate`).
     AllSamples,
-    /// At least one (`SimpleRate`).
+    /// Use at least the length of one sample (`SimpleRate`).
     OneSample,
 }
 
@@ -62,24 +62,25 @@ enum Elapsed {
 pub struct Rate {
     window: Samples,
     elapsed: Elapsed,
-    /// A ring with room for one more than there are samples in the window, for the one that overlaps its beginning.
+    /// Ring buffer with one extra slot, for the sample that overlaps the start of the window.
     samples: Vec<Sample>,
     current: usize,
 }
 
 impl Rate {
-    /// As quotas of clients are measured: time without samples counts as time in which nothing happened, so that the first
-    /// seconds are not taken for a rate.
+    /// Creates a rate for client quotas. Time without samples counts as idle, so an initial burst does not
+    /// look like a high rate.
     pub fn new(window: Samples) -> Rate {
         Rate { window, elapsed: Elapsed::AllSamples, samples: Vec::new(), current: 0 }
     }
 
-    /// As throttled replication is measured: over the time since the oldest sample began, at least the length of one.
+    /// Creates a rate for replication throttles. It is measured since the start of the oldest sample, over at
+    /// least one sample length.
     pub fn simple(window: Samples) -> Rate {
         Rate { elapsed: Elapsed::OneSample, ..Rate::new(window) }
     }
 
-    /// Records an amount; a negative one takes back what was recorded.
+    /// Records an amount. A negative amount undoes an earlier one.
     pub fn record(&mut self, amount: i64, now: Instant) {
         let now_ms = now_ms(now);
         if self.samples.is_empty() {
@@ -112,8 +113,8 @@ impl Rate {
         over(total, window_ms, bound)
     }
 
-    /// How long nothing may be recorded until the rate is down to the bound: with a rate of O, a bound of T and a window
-    /// of W, (O - T) / T * W, rounded to milliseconds. Zero if the rate is not greater than the bound.
+    /// Returns the idle time needed to bring the rate down to the bound: (O - T) / T * W for rate O, bound T
+    /// and window W, rounded to milliseconds. Zero if the rate does not exceed the bound.
     pub fn throttle_time(&mut self, bound: Bound, now: Instant) -> Nanos {
         let (total, window_ms) = self.measure(now);
         if !over(total, window_ms, bound) {
@@ -131,7 +132,7 @@ impl Rate {
         if self.samples.is_empty() {
             self.samples.push(Sample::new(now_ms));
         }
-        // One that overlaps the beginning of the window counts whole.
+        // A sample that overlaps the start of the window counts in full.
         let expire_ms = self.window.expire_ms();
         for sample in &mut self.samples {
             if now_ms.saturating_sub(sample.last_event_ms) >= expire_ms {
@@ -160,7 +161,7 @@ fn over(total: i128, window_ms: u64, bound: Bound) -> bool {
     total > 0 && total.unsigned_abs() * 1000 * MILLION > bound.0.saturating_mul(u128::from(window_ms))
 }
 
-/// Answers tell it in 32 bits.
+/// Clamps to `i32::MAX` milliseconds, the range of throttle times in responses.
 fn millis(ms: u128) -> Nanos {
     Nanos::from_millis(ms.min(i32::MAX as u128) as u64)
 }
@@ -169,19 +170,20 @@ fn now_ms(now: Instant) -> u64 {
     now.0 / 1_000_000
 }
 
-/// Credit that fills up at the bound's rate, up to what a whole window is worth, and may be overdrawn.
+/// Token bucket that refills at the bound's rate, holds at most one window's worth of tokens, and may be
+/// overdrawn.
 ///
-/// Unlike a [`Rate`] it forgets a burst as soon as the time that it was worth is over.
+/// Unlike a [`Rate`], it stops throttling as soon as a burst has been paid off.
 #[derive(Clone, Debug)]
 pub struct TokenBucket {
     window: Samples,
-    /// In millionths of thousandths: what a bound in millionths earns in a millisecond is a whole number then. Absent
-    /// until first asked for, when it is full.
+    /// In billionths of a token, so that a bound in millionths earns a whole number per millisecond. `None`
+    /// until first use, when the bucket is full.
     tokens: Option<i128>,
     updated_ms: u64,
 }
 
-/// A token.
+/// One token in the unit of `TokenBucket::tokens`.
 const TOKEN: i128 = MILLION as i128 * 1000;
 
 impl TokenBucket {
@@ -190,18 +192,18 @@ impl TokenBucket {
         TokenBucket { window, tokens: None, updated_ms: 0 }
     }
 
-    /// Takes tokens out, whether they are there or not.
+    /// Removes tokens, overdrawing the bucket if necessary.
     pub fn record(&mut self, tokens: i64, bound: Bound, now: Instant) {
         let left = self.refill(bound, now) - i128::from(tokens) * TOKEN;
         self.tokens = Some(left.min(self.burst(bound)));
     }
 
-    /// Whether it is overdrawn.
+    /// Returns true if the bucket is overdrawn.
     pub fn exceeded(&mut self, bound: Bound, now: Instant) -> bool {
         self.refill(bound, now) < 0
     }
 
-    /// How long until it is not overdrawn any more, rounded to milliseconds.
+    /// Returns the time until the bucket is no longer overdrawn, rounded to milliseconds.
     pub fn throttle_time(&mut self, bound: Bound, now: Instant) -> Nanos {
         let owed = (-self.refill(bound, now)).max(0).unsigned_abs();
         millis((owed + bound.0 / 2) / bound.0)
@@ -234,8 +236,8 @@ mod tests {
         Instant::default().plus_millis(ms)
     }
 
-    /// A step: at so many milliseconds so much is recorded; then the time over which the rate is taken, the total, and
-    /// the throttle time at a bound of 100 a second.
+    /// Time in milliseconds and amount to record, followed by the expected window, total and throttle time at
+    /// a bound of 100 per second.
     type Step = (u64, i64, u64, i128, u64);
 
     fn check(mut rate: Rate, steps: &[Step]) {
@@ -257,14 +259,14 @@ mod tests {
                 // (1,100 / 10 s - 100) / 100 * 10 s.
                 (5_000, 100, 10_000, 1_100, 1_000),
                 (5_400, 0, 10_400, 1_100, 600),
-                // A full second more is one of the ten, and no longer assumed.
+                // Another full second replaces one of the ten assumed ones.
                 (6_000, 0, 10_000, 1_100, 1_000),
                 (6_999, 0, 10_999, 1_100, 1),
                 (14_999, 0, 10_999, 1_100, 1),
                 (15_000, 0, 10_000, 1_100, 1_000),
                 (15_999, 0, 10_999, 1_100, 1),
                 (16_399, 5, 11_399, 1_105, 0),
-                // Its last event, at 5,400, is eleven seconds back: forgotten.
+                // The sample's last event, at 5,400, is eleven seconds old, so it expires.
                 (16_400, 0, 10_400, 5, 0),
             ],
         );
@@ -277,7 +279,7 @@ mod tests {
             &[
                 (0, 2_000, 10_000, 2_000, 10_000),
                 (900, 100, 10_900, 2_100, 10_100),
-                // It began eleven seconds ago; what came last did not.
+                // The sample started eleven seconds ago, but its last event is more recent.
                 (11_899, 0, 11_899, 2_100, 9_101),
                 (11_900, 0, 10_001, 0, 0),
             ],
@@ -312,8 +314,8 @@ mod tests {
         let mut rate = Rate::new(WINDOW);
         for second in 0..100 {
             rate.record(100, at(second * 1_000));
-            // After the twelfth, the ring turns: eleven full seconds before the current one, of which the oldest has
-            // just expired.
+            // The ring wraps after the twelfth sample: eleven full seconds precede the current one, and the
+            // oldest has just expired.
             let expected = (second + 1).min(11);
             assert_eq!(rate.measure(at(second * 1_000)).0, i128::from(expected) * 100, "in second {second}");
         }

@@ -1,63 +1,64 @@
-//! Replication throttles (KIP-73): how fast replicas may be copied that are not in sync.
+//! Replication throttles (KIP-73), which limit the copy rate of out-of-sync replicas.
 //!
 //! Follows Kafka's `ReplicationQuotaManager`, `TopicConfigHandler.parseThrottledPartitions` and
-//! `ThrottledReplicaListValidator`. A broker has one quota for what it gives as a leader and one for what it takes as a
-//! follower, with the rates of `leader.replication.throttled.rate` and `follower.replication.throttled.rate`. Which
-//! replicas are throttled, a topic's two lists say. What throttled replicas copy is recorded whether they are in sync or
-//! not, so that all of it together keeps to the rate; but only those that are not in sync are made to wait, so that a
-//! throttle never takes a replica out of the ISR.
+//! `ThrottledReplicaListValidator`. A broker has one quota for bytes sent as a leader
+//! (`leader.replication.throttled.rate`) and one for bytes fetched as a follower
+//! (`follower.replication.throttled.rate`). Two lists per topic select the throttled replicas. Traffic of all
+//! listed replicas counts towards the rate, but only out-of-sync replicas are delayed, so a throttle never
+//! removes a replica from the ISR.
 
 use wire::drive::Instant;
 
 use super::rate::{Bound, Rate};
 use crate::config::quota::Samples;
 
-/// As what a replica is throttled.
+/// The roles in which a replica is throttled.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Throttled {
-    /// It gives no more than the leader's quota allows.
+    /// Subject to the leader quota.
     pub leader: bool,
-    /// It takes no more than the follower's quota allows.
+    /// Subject to the follower quota.
     pub follower: bool,
 }
 
 /// One of the two quotas of a broker.
 #[derive(Clone, Debug)]
 pub struct ReplicationQuota {
-    /// Absent while no rate is set.
+    /// `None` while no rate is set.
     bound: Option<Bound>,
     rate: Rate,
     used: bool,
 }
 
 impl ReplicationQuota {
-    /// Without a rate.
+    /// Creates an unlimited quota.
     pub fn new(window: Samples) -> ReplicationQuota {
         ReplicationQuota { bound: None, rate: Rate::simple(window), used: false }
     }
 
-    /// Sets the rate in bytes a second, or takes it away. What was recorded stays.
+    /// Sets or clears the rate, in bytes per second. Recorded usage is kept.
     pub fn set_rate(&mut self, rate: Option<u64>) {
         self.bound = rate.map(Bound::per_second);
         self.used |= rate.is_some();
     }
 
-    /// A replica is throttled by it.
+    /// Records that a replica is subject to this quota.
     pub fn begin_use(&mut self) {
         self.used = true;
     }
 
-    /// Whether there was ever a rate or a replica for it: before that, nothing needs to be recorded.
+    /// Returns true once a rate or a throttled replica has been configured. Until then, traffic need not be
+    /// recorded.
     pub fn is_used(&self) -> bool {
         self.used
     }
 
-    /// Records what was copied, also beyond the rate.
+    /// Records replicated bytes, even if they exceed the rate.
     pub fn record(&mut self, bytes: usize, now: Instant) {
         self.rate.record(i64::try_from(bytes).unwrap_or(i64::MAX), now);
     }
 
-    /// Whether more was copied than the rate allows.
+    /// Returns true if the measured rate exceeds the bound.
     pub fn exceeded(&mut self, now: Instant) -> bool {
         self.bound.is_some_and(|bound| self.rate.exceeds(bound, now))
     }
@@ -66,14 +67,12 @@ impl ReplicationQuota {
 /// Both quotas of a broker.
 #[derive(Clone, Debug)]
 pub struct ReplicationQuotas {
-    /// For what it gives as a leader.
     pub leader: ReplicationQuota,
-    /// For what it takes as a follower.
     pub follower: ReplicationQuota,
 }
 
 impl ReplicationQuotas {
-    /// Without rates.
+    /// Creates unlimited quotas.
     pub fn new(window: Samples) -> ReplicationQuotas {
         ReplicationQuotas { leader: ReplicationQuota::new(window), follower: ReplicationQuota::new(window) }
     }

@@ -1,8 +1,8 @@
-//! The leader's appends on their way to the log (`BatchAccumulator`).
+//! Buffers the leader's appends before they go to the log (`BatchAccumulator`).
 //!
-//! Offsets are given out at once; the records of several appends share a batch until it is full or the linger time
-//! since the first of them has passed. An append is never torn: its records are in one batch, which is committed as a
-//! whole or not at all.
+//! Offsets are assigned immediately. Several appends share a batch until it is full or the linger time since
+//! the first has passed. An append is never split: its records are in one batch, which is committed
+//! atomically.
 
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -32,13 +32,13 @@ struct OpenBatch {
     records: Vec<MetadataRecord>,
 }
 
-/// The records of one append exceed what a batch can hold.
+/// The records of one append exceed the maximum batch size.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct TooLarge {
     pub(super) size: usize,
 }
 
-/// Batches being filled and batches waiting for the log.
+/// The open batch and the completed batches that are waiting for the log.
 #[derive(Clone, Debug)]
 pub(super) struct Accumulator {
     epoch: i32,
@@ -53,23 +53,23 @@ impl Accumulator {
         Accumulator { epoch, next_offset, open: None, completed: Vec::new(), drain_at: None }
     }
 
-    /// Where the next record will stand.
+    /// Returns the offset of the next record.
     pub(super) fn next_offset(&self) -> i64 {
         self.next_offset
     }
 
-    /// When [`Accumulator::drain`] is due.
+    /// Returns the time at which [`BatchAccumulator::drain`] is due.
     pub(super) fn drain_at(&self) -> Option<Instant> {
         self.drain_at
     }
 
-    /// A control batch stands in the log, up to `next_offset`.
+    /// Records that a control batch ending before `next_offset` was appended directly to the log.
     pub(super) fn control_appended(&mut self, next_offset: i64) {
-        assert!(self.open.is_none() && self.completed.is_empty(), "records stand before a control batch");
+        assert!(self.open.is_none() && self.completed.is_empty(), "the accumulator must be drained before a control batch is appended");
         self.next_offset = next_offset;
     }
 
-    /// Takes the records of one append. Returns the offset of the first.
+    /// Adds the records of one append and returns the offset of the first.
     pub(super) fn append(
         &mut self,
         records: &[MetadataRecord],
@@ -78,7 +78,7 @@ impl Accumulator {
         now: Now,
         codecs: &dyn Codecs,
     ) -> Result<i64, TooLarge> {
-        assert!(!records.is_empty(), "an append without records");
+        assert!(!records.is_empty(), "an append must have at least one record");
         let values: Vec<Vec<u8>> =
             records.iter().map(|record| encode_record(record, metadata_version)).collect();
         let size: usize = values
@@ -107,7 +107,7 @@ impl Accumulator {
         Ok(base_offset)
     }
 
-    /// All batches, in order.
+    /// Completes the open batch and returns all batches in order.
     pub(super) fn drain(&mut self, codecs: &dyn Codecs) -> Vec<CompletedBatch> {
         self.complete(codecs);
         self.drain_at = None;
@@ -122,7 +122,7 @@ impl Accumulator {
             ..BatchOptions::default()
         };
         let last_offset = open.base_offset + i64::from(open.builder.count()) - 1;
-        let bytes = open.builder.finish(codecs, &options).expect("an uncompressed batch below the limit");
+        let bytes = open.builder.finish(codecs, &options).expect("an uncompressed batch within the size limit can be built");
         self.completed.push(CompletedBatch {
             base_offset: open.base_offset,
             last_offset,

@@ -1,4 +1,4 @@
-//! What is said about changes of the voters, apart from its wire form, and into it and back (KIP-853).
+//! Requests and responses for voter changes (KIP-853), and their conversion to and from the wire format.
 
 use alloc::borrow::Cow;
 use alloc::string::{String, ToString};
@@ -12,32 +12,32 @@ use wire::messages as m;
 use super::rpc::{Request, Response, Standing, Writing};
 use super::voters::{ReplicaKey, VoterNode};
 
-/// What the feature of the quorum's own records is called.
+/// Name of the feature that versions the quorum's control records.
 const KRAFT_VERSION: &str = "kraft.version";
 
 /// Listeners, by name.
 pub(super) type Listeners = Vec<(Arc<str>, Endpoint)>;
 
-/// AddRaftVoter: an observer is to vote.
+/// AddRaftVoter: promotes an observer to a voter.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct AddVoter {
     pub(super) cluster_id: Option<String>,
-    /// Absent if the id is none.
+    /// `None` if the id is negative.
     pub(super) voter: Option<ReplicaKey>,
     pub(super) listeners: Listeners,
-    /// Whether the answer waits for the commit, or only for the append.
+    /// True if the response waits for the commit, false if only for the append.
     pub(super) ack_when_committed: bool,
 }
 
-/// RemoveRaftVoter: a voter is to vote no more.
+/// RemoveRaftVoter: demotes a voter to an observer.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct RemoveVoter {
     pub(super) cluster_id: Option<String>,
-    /// Absent if the id is none.
+    /// `None` if the id is negative.
     pub(super) voter: Option<ReplicaKey>,
 }
 
-/// UpdateRaftVoter: a voter says where it listens now, and what it supports.
+/// UpdateRaftVoter: a voter reports its current listeners and supported versions.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct UpdateVoter {
     pub(super) cluster_id: Option<String>,
@@ -45,11 +45,11 @@ pub(super) struct UpdateVoter {
     pub(super) node: VoterNode,
 }
 
-/// What a new voter says of itself.
+/// The relevant parts of a new voter's ApiVersions response.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Versions {
     pub(super) error: ErrorCode,
-    /// The levels of kraft.version that it supports, from and to.
+    /// Minimum and maximum supported kraft.version.
     pub(super) kraft: Option<(i16, i16)>,
 }
 
@@ -61,12 +61,12 @@ fn key(id: i32, directory_id: Uuid) -> Option<ReplicaKey> {
     (id >= 0).then(|| ReplicaKey::new(id, directory_id))
 }
 
-/// A listener's name is the same in small letters.
+/// Listener names are case-insensitive, and normalized to upper case.
 fn listener(name: &str, host: &str, port: u16) -> (Arc<str>, Endpoint) {
     (Arc::from(name.to_uppercase()), Endpoint::new(host, port))
 }
 
-// --- requests, read
+// --- parsing requests
 
 pub(super) fn read_add_voter(request: &m::AddRaftVoterRequest<'_>) -> Request {
     Request::AddVoter(AddVoter {
@@ -97,9 +97,9 @@ pub(super) fn read_update_voter(request: &m::UpdateRaftVoterRequest<'_>) -> Requ
     })
 }
 
-// --- requests and answers, written
+// --- building requests and responses
 
-/// What a node asks another before it lets it vote.
+/// Builds the request that the leader sends to a node before adding it as a voter.
 pub(super) fn api_versions() -> m::ApiVersionsRequest<'static> {
     m::ApiVersionsRequest {
         client_software_name: Cow::Borrowed("apache-kafka-java"),
@@ -171,7 +171,7 @@ fn parts(key: Option<ReplicaKey>) -> (i32, Uuid) {
     key.map_or((-1, Uuid::ZERO), |key| (key.id, key.directory_id))
 }
 
-// --- answers, read
+// --- parsing responses
 
 pub(super) fn read_api_versions_response(response: &m::ApiVersionsResponse<'_>) -> Response {
     let kraft = response.supported_features.iter().find(|feature| feature.name == KRAFT_VERSION);

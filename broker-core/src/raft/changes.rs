@@ -1,19 +1,20 @@
-//! Changes of a running quorum's voters, one at a time (KIP-853; `AddVoterHandler`, `RemoveVoterHandler`,
+//! Voter changes in a running quorum, one at a time (KIP-853; `AddVoterHandler`, `RemoveVoterHandler`,
 //! `UpdateVoterHandler`).
 //!
-//! A change is a `VotersRecord`, which takes effect at each replica when it is appended: so the majority that commits
-//! it is one of the new voters. That is safe only if two sets that follow each other differ by one voter, since then
-//! any majority of the one meets any majority of the other; and if the leader has committed a record of its own epoch
-//! before, since then no change of a former leader can come back. The leader checks both before it appends.
+//! A change is a `VotersRecord`. It takes effect on each replica when it is appended, so it is committed by a
+//! majority of the new voters. This is safe under two conditions, which the leader checks before appending.
+//! Consecutive sets differ by one voter, so that any two of their majorities intersect. And the leader has
+//! committed a record of its own epoch, so that no change of a former leader can reappear.
 //!
-//! Whoever is to vote is asked for the levels of kraft.version that it supports, and must have caught up as an
-//! observer, so that it does not hold the high watermark up. A leader that was removed leads until its removal is
-//! committed, without counting itself, and then resigns; Kafka forgets to if the request had timed out before.
+//! A new voter is queried for its supported kraft.version levels, and must have caught up as an observer so
+//! that it does not hold back the high watermark. A removed leader keeps leading, without counting itself,
+//! until its removal is committed, and then resigns. (Kafka fails to resign if the request has timed out by
+//! then.)
 //!
-//! A voter sends UpdateRaftVoter if its listeners differ from those in the log. With kraft.version 0 the log has no
-//! voters, so it sends one to every new leader: Kafka's leader needs them all before it upgrades kraft.version.
-//! An observer of the controller role with
-//! `controller.quorum.auto.join.enable` asks to vote, first for the removal of a voter of its id on a disk that is gone.
+//! A voter sends UpdateRaftVoter if its listeners differ from those in the log. With kraft.version 0 the log
+//! has no voters, so it sends one to every new leader: Kafka's leader needs them all before it upgrades
+//! kraft.version. An observer with the controller role and `controller.quorum.auto.join.enable` requests to
+//! be added, after requesting the removal of any voter with its id on a previous disk.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -39,14 +40,14 @@ pub(super) const SUPPORTED_KRAFT_VERSIONS: (i16, i16) = (0, 1);
 /// An observer that fetched within this time may become a voter.
 const CAUGHT_UP_WITHIN_MS: i64 = 3_600_000;
 
-/// A change that the leader has taken on.
+/// A voter change in progress on the leader.
 #[derive(Clone, Debug)]
 pub(super) struct VoterChange {
     kind: Kind,
-    /// Who asked; absent once it was answered.
+    /// The waiting request; `None` after its response was sent.
     token: Option<RequestToken>,
     pub(super) deadline: Instant,
-    /// Where its record stands; absent while the new voter is being asked.
+    /// Offset of the change's record; `None` while waiting for the new voter's ApiVersions response.
     offset: Option<i64>,
 }
 
@@ -57,7 +58,7 @@ enum Kind {
 }
 
 impl VoterChange {
-    /// Where a node listens that is about to become a voter.
+    /// Returns the listeners of node `id` if this change is adding it.
     pub(super) fn listeners_of(&self, id: i32) -> Option<&Listeners> {
         match &self.kind {
             Kind::Add { voter, listeners, .. } if voter.id == id => Some(listeners),
@@ -66,14 +67,14 @@ impl VoterChange {
     }
 }
 
-/// An error with its text; without one it is the error's own.
+/// An error code and a message; `None` means the code's default message.
 type Refusal = (ErrorCode, Option<String>);
 
 fn refused(error: ErrorCode, text: impl Into<String>) -> Refusal {
     (error, Some(text.into()))
 }
 
-/// What is asked of the quorum.
+/// Request handlers.
 impl Raft {
     /// AddRaftVoter (80).
     pub fn handle_add_voter(
@@ -108,7 +109,7 @@ impl Raft {
 
 /// The leader's side.
 impl Raft {
-    /// Asks the new voter what it supports; the answer comes later, unless something is in the way.
+    /// Sends ApiVersions to the new voter. Returns a response only if the request fails immediately.
     pub(super) fn answer_add_voter(
         &mut self,
         io: &mut Io<'_>,
@@ -155,7 +156,7 @@ impl Raft {
         Ok(())
     }
 
-    /// The new voter said what it supports.
+    /// Handles the new voter's ApiVersions response.
     pub(super) fn versions_answered(&mut self, io: &mut Io<'_>, peer: i32, versions: Versions) -> bool {
         let expected = self.change.as_ref().filter(|change| change.offset.is_none());
         let Some(VoterChange { kind: Kind::Add { voter, listeners, ack_when_committed }, .. }) = expected
@@ -174,7 +175,7 @@ impl Raft {
         let kraft = versions.kraft.filter(|(min, max)| (*min..=*max).contains(&level));
         let Some(supported_kraft_versions) = kraft else {
             let range = versions.kraft.unwrap_or((0, 0));
-            // Kafka leaves the bracket of a range that it was told open.
+            // Kafka omits the closing bracket when the node reported a range.
             let close = if versions.kraft.is_some() { "" } else { ")" };
             let text = format!(
                 "Aborted add voter operation for {} since the kraft.version range (min: {}, max: {}{close} doesn't \
@@ -202,12 +203,13 @@ impl Raft {
                 self.outbox.push(Effect::Reply(token, Response::AddVoter(ErrorCode::NONE, None)));
             }
         }
-        // In a quorum of one that grows nothing is committed by the append; in none it is committed twice.
+        // The append alone does not commit an addition, even in a quorum of one, and a change is never
+        // completed twice.
         self.voters_committed();
         true
     }
 
-    /// The new voter did not say what it supports: it cannot be reached.
+    /// Aborts the addition because the new voter did not respond to ApiVersions.
     pub(super) fn versions_unanswered(&mut self, io: &Io<'_>, peer: i32) {
         let asked = |change: &VoterChange| change.offset.is_none() && change.listeners_of(peer).is_some();
         if self.change.as_ref().is_some_and(asked) && !self.expire_change(io.now.mono) {
@@ -259,7 +261,7 @@ impl Raft {
         if let Some(change) = &mut self.change {
             change.offset = Some(offset);
         }
-        self.voters_committed(); // where one voter stays, and it leads, the append was all
+        self.voters_committed(); // if only the leader remains, the append has already committed
         Ok(())
     }
 
@@ -324,7 +326,7 @@ impl Raft {
         }
     }
 
-    /// Whether the voters may be changed now: the voters in effect, if so.
+    /// Checks that a voter change is allowed now, and returns the current voters.
     fn check_change(&self, doing: &str) -> Result<&VoterSet, Refusal> {
         let waiting = |text: String| Err(refused(ErrorCode::REQUEST_TIMED_OUT, text));
         if self.change.is_some() {
@@ -355,7 +357,7 @@ impl Raft {
         }
     }
 
-    /// Appends the voters behind all that was appended before. They are in effect at once. Returns the offset.
+    /// Appends a voter set after all earlier appends and returns its offset. It takes effect immediately.
     fn append_voters(&mut self, io: &mut Io<'_>, voters: &VoterSet) -> i64 {
         self.drain_accumulator(io);
         let offset = self.log.end_offset();
@@ -367,7 +369,7 @@ impl Raft {
             io.now.wall_ms,
             core::slice::from_ref(&record),
         );
-        let batch = batch.expect("an uncompressed batch below the limit");
+        let batch = batch.expect("an uncompressed batch within the size limit can be built");
         self.quorum.voters.learn(offset, &record);
         if let Role::Leader(leader) = &mut self.quorum.role {
             leader.accumulator.control_appended(offset + 1);
@@ -379,7 +381,8 @@ impl Raft {
         offset
     }
 
-    /// The high watermark moved on: a change may be committed with it, and be the end of this leader.
+    /// Completes the pending change if the high watermark has passed it, and notes whether the leader itself
+    /// was removed.
     pub(super) fn voters_committed(&mut self) {
         let Some(high_watermark) = self.quorum.high_watermark else { return };
         let committed = |offset: i64| offset < high_watermark;
@@ -392,12 +395,12 @@ impl Raft {
         }
     }
 
-    /// Whether this replica leads and has committed that it does not vote.
+    /// Returns true if this replica is the leader and its removal from the voters is committed.
     pub(super) fn is_removed_leader(&self) -> bool {
         matches!(&self.quorum.role, Role::Leader(leader) if leader.is_removed)
     }
 
-    /// Gives up what takes too long: it may still be committed. Whether it did.
+    /// Fails the pending change if it has timed out, although it may still commit. Returns true if it did.
     pub(super) fn expire_change(&mut self, now: Instant) -> bool {
         let due = self.change.as_ref().is_some_and(|change| now >= change.deadline);
         if due {
@@ -406,7 +409,7 @@ impl Raft {
         due
     }
 
-    /// The change under way is over: answers whoever asked for it.
+    /// Ends the pending change and responds to its request.
     pub(super) fn end_change(&mut self, error: ErrorCode, text: Option<String>) {
         let Some(change) = self.change.take() else { return };
         let Some(token) = change.token else { return };
@@ -417,7 +420,7 @@ impl Raft {
         self.outbox.push(Effect::Reply(token, response));
     }
 
-    /// Reports the voters if they are others than before.
+    /// Emits an event if the voter set has changed since the last one.
     pub(super) fn tell_of_voters(&mut self, io: &mut Io<'_>) {
         let offset = self.quorum.voters.last_offset();
         if self.told_voters == offset {
@@ -433,9 +436,9 @@ impl Raft {
     }
 }
 
-/// The follower's side: what it wants changed itself.
+/// The follower's side: voter changes that it requests for itself.
 impl Raft {
-    /// Whether this replica wants something of the leader: to be known as it is, or to vote.
+    /// Returns true if this replica needs the leader to update its entry or add it as a voter.
     pub(super) fn wants_change(&self) -> bool {
         match (self.quorum.voters.kraft_version(), self.quorum.is_voter()) {
             (0, true) => matches!(self.quorum.role, Role::Follower { has_updated_leader: false, .. }),
@@ -445,7 +448,7 @@ impl Raft {
         }
     }
 
-    /// Whether this voter listens elsewhere, or supports more or less, than the log says.
+    /// Returns true if this voter's listeners or supported versions differ from those in the log.
     pub(super) fn is_known_otherwise(&self) -> bool {
         let listeners = &self.config.listeners;
         self.quorum.voters.last().knows_otherwise(self.quorum.local, listeners, SUPPORTED_KRAFT_VERSIONS)
@@ -469,7 +472,7 @@ impl Raft {
         }
     }
 
-    /// This replica as a voter.
+    /// Returns this replica's entry for a voter set.
     pub(super) fn local_node(&self) -> VoterNode {
         VoterNode {
             key: self.quorum.local,
@@ -478,7 +481,8 @@ impl Raft {
         }
     }
 
-    /// Asks the leader for a change of the voters if it is time. Whether it wants one now, and does not fetch.
+    /// Sends a voter change request to the leader if one is due. Returns true if one is due, in which case
+    /// the replica does not fetch.
     pub(super) fn maybe_ask_for_change(&mut self, io: &mut Io<'_>) -> bool {
         let Role::Follower { leader, ask_at, .. } = &self.quorum.role else { return false };
         let (leader, due) = (*leader, io.now.mono >= *ask_at);
@@ -498,7 +502,7 @@ impl Raft {
         }
     }
 
-    /// The leader answered to AddRaftVoter or RemoveRaftVoter.
+    /// Handles the response to AddRaftVoter or RemoveRaftVoter.
     pub(super) fn change_answered(&mut self, io: &mut Io<'_>, call: RaftCall, error: ErrorCode) -> bool {
         let expected = [
             ErrorCode::NONE,
@@ -516,12 +520,12 @@ impl Raft {
         false
     }
 
-    /// The leader answered to UpdateRaftVoter.
+    /// Handles the response to UpdateRaftVoter.
     pub(super) fn update_answered(&mut self, io: &mut Io<'_>, standing: Standing) -> bool {
         if let Some(useful) = self.learn_fetched(io, standing) {
             return useful;
         }
-        // Older leaders answer UNSUPPORTED_VERSION with kraft.version 0.
+        // Older leaders respond with UNSUPPORTED_VERSION under kraft.version 0.
         if ![ErrorCode::NONE, ErrorCode::UNSUPPORTED_VERSION].contains(&standing.error) {
             return false;
         }
@@ -533,14 +537,14 @@ impl Raft {
     }
 }
 
-/// A key as Kafka shows it.
+/// Formats a key as Kafka does.
 fn key_text(key: ReplicaKey) -> String {
     let directory =
         if key.directory_id.is_zero() { "<undefined>".to_string() } else { key.directory_id.to_text() };
     format!("ReplicaKey(id={}, directoryId={directory})", key.id)
 }
 
-/// The keys of a set as Kafka shows them: in the order of a Java `HashSet`.
+/// Formats the keys of a set as Kafka does, in the order of a Java `HashSet`.
 fn keys_text(voters: &VoterSet) -> String {
     let capacity = (voters.len() * 4 / 3 + 1).next_power_of_two().max(16) as u32;
     let bucket = |key: &ReplicaKey| {

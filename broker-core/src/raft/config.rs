@@ -1,4 +1,4 @@
-//! What the quorum needs to know of its node.
+//! Configuration of the Raft client.
 
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
@@ -19,17 +19,18 @@ pub struct RaftConfig {
     pub directory_id: Uuid,
     /// The cluster's id, from `meta.properties`.
     pub cluster_id: String,
-    /// Whether this node may vote one day (it has the controller role): then it flushes before it fetches.
+    /// True if the node has the controller role. It then flushes before each fetch, because it may become a
+    /// voter.
     pub can_become_voter: bool,
-    /// The name of the listener on which the quorum talks.
+    /// Name of the listener that the quorum uses.
     pub listener_name: Arc<str>,
-    /// Where this node listens for the quorum, if it has the controller role.
+    /// This node's controller listeners; empty without the controller role.
     pub listeners: Vec<(Arc<str>, Endpoint)>,
     /// `controller.quorum.auto.join.enable`.
     pub auto_join: bool,
     /// `controller.quorum.voters`; empty if the voters are in the log.
     pub voters: VoterSet,
-    /// `controller.quorum.bootstrap.servers`: whom to ask for the leader while no voter is known.
+    /// `controller.quorum.bootstrap.servers`: used to find the leader while no voter is known.
     pub bootstrap_servers: Vec<Endpoint>,
     /// The metadata log directory.
     pub dir: String,
@@ -43,7 +44,7 @@ pub struct RaftConfig {
     pub retention_ms: i64,
     /// `metadata.log.max.record.bytes.between.snapshots`.
     pub max_bytes_between_snapshots: u64,
-    /// `metadata.log.max.snapshot.interval.ms`; absent for none by time.
+    /// `metadata.log.max.snapshot.interval.ms`; `None` disables time-based snapshots.
     pub max_snapshot_interval: Option<Nanos>,
     /// `controller.quorum.election.timeout.ms`.
     pub election_timeout: Nanos,
@@ -61,12 +62,11 @@ pub struct RaftConfig {
     pub fetch_max_bytes: i32,
     /// `controller.quorum.fetch.snapshot.max.bytes`.
     pub fetch_snapshot_max_bytes: i32,
-    /// Bugs that are switched on in this node.
     pub mutants: Mutants,
 }
 
 impl RaftConfig {
-    /// The settings of a node, whose identity stands in its `meta.properties`.
+    /// Derives the configuration from a node's settings and the ids in its `meta.properties`.
     pub fn new(config: &NodeConfig, cluster_id: &str, directory_id: Uuid) -> RaftConfig {
         let names =
             config.given.get("controller.listener.names").map_or("CONTROLLER", |names| names.as_str());

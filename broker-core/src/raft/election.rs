@@ -1,5 +1,5 @@
-//! Elections: votes and pre-votes, how leaders begin and end their epochs, and what answers teach of the epoch
-//! (KIP-595, KIP-996).
+//! Elections: votes and pre-votes, the start and end of a leader's epoch, and the epoch checks common to all
+//! responses (KIP-595, KIP-996).
 
 use alloc::format;
 use alloc::string::ToString;
@@ -15,19 +15,19 @@ use super::{Api, AppendError, AppendedAt, Io, METADATA_VERSION, Raft, RaftCall};
 use crate::event::Event;
 use crate::mutant::Mutant;
 
-/// What the part that all answers share made of one.
+/// Result of the handling that all responses share.
 enum Common {
-    /// Nothing: it is for the API's own handler.
+    /// The API's own handler must process the response.
     Pass,
-    /// All that there is to it; whether the peer was of use.
+    /// Fully handled. The flag is false if the peer should be backed off.
     Done(bool),
 }
 
-/// What peers ask.
+/// Request handlers.
 impl Raft {
     pub(super) fn answer_vote(&mut self, io: &mut Io<'_>, vote: &Vote) -> Response {
-        // A candidate has never seen a leader in its new epoch, so it can have no record of it; a pre-vote is asked
-        // for in the epoch in which the replica is.
+        // A candidate's new epoch has had no leader, so its log cannot contain that epoch. A pre-vote uses
+        // the replica's current epoch.
         let last_epoch_possible =
             if vote.pre_vote { vote.last.epoch <= vote.epoch } else { vote.last.epoch < vote.epoch };
         if vote.last.offset < 0 || vote.last.epoch < 0 || !last_epoch_possible {
@@ -86,7 +86,7 @@ impl Raft {
         Response::EndQuorumEpoch(self.standing(ErrorCode::NONE))
     }
 
-    /// Why a request that only voters send is refused.
+    /// Validates a request that only voters send, and returns the error if there is one.
     fn refuse_voter(&self, id: i32, epoch: i32) -> Option<ErrorCode> {
         if epoch < self.quorum.epoch() {
             Some(ErrorCode::FENCED_LEADER_EPOCH)
@@ -97,13 +97,13 @@ impl Raft {
         }
     }
 
-    /// What every answer says of this replica.
+    /// Returns the leader and epoch that every response carries, with `error`.
     pub(super) fn standing(&self, error: ErrorCode) -> Standing {
         Standing { error, leader: self.quorum.leader(), epoch: self.quorum.epoch() }
     }
 }
 
-/// What peers answered.
+/// Response handlers.
 impl Raft {
     pub(super) fn vote_answered(
         &mut self,
@@ -117,7 +117,7 @@ impl Raft {
         }
         let (Role::Prospective { election, .. } | Role::Candidate { election, .. }) = &mut self.quorum.role
         else {
-            return true; // elected already, or overtaken
+            return true; // already elected, or superseded
         };
         election.record(peer, granted);
         let (won, lost) = (election.is_granted(), election.is_rejected());
@@ -152,14 +152,14 @@ impl Raft {
         true
     }
 
-    /// The request as a whole was refused.
+    /// Handles a response with a top-level error.
     pub(super) fn refused(&mut self, io: &mut Io<'_>, call: RaftCall, error: ErrorCode) -> bool {
         let voting = call.api == Api::Vote;
         if voting
             && error == ErrorCode::UNSUPPORTED_VERSION
             && matches!(self.quorum.role, Role::Prospective { .. })
         {
-            // At least one voter does not know pre-votes: it can only be asked for its vote.
+            // At least one voter does not support pre-votes, so go straight to a real election.
             self.become_candidate(io);
             return true;
         }
@@ -168,10 +168,11 @@ impl Raft {
         false
     }
 
-    /// What every answer teaches: a higher epoch, a leader, or that this replica asked in vain.
+    /// Handles what any response can reveal: a higher epoch, a leader, or that the request was stale
+    /// (`maybeHandleCommonResponse`).
     ///
-    /// Where nothing was learnt Kafka asks the same peer again at once; here it pauses as after an error, so that a
-    /// quorum without leader does not ask as fast as the network carries it.
+    /// If a response reveals nothing new, Kafka retries the same peer immediately. Here the peer is backed
+    /// off as after an error, so that a leaderless quorum does not send requests at network speed.
     fn learn(&mut self, io: &mut Io<'_>, standing: Standing) -> Common {
         let Standing { error, leader, epoch } = standing;
         let mine = self.quorum.epoch();
@@ -183,7 +184,8 @@ impl Raft {
             return Common::Done(self.learn_leader(io, leader, epoch));
         }
         if leader.is_some() && self.quorum.leader().is_none() {
-            // The answer is for the handler still: an observer may find the leader and append in one go.
+            // The API's handler still gets the response, so that an observer can find the leader and append
+            // in one step.
             let learnt = self.learn_leader(io, leader, epoch);
             return if learnt && error == ErrorCode::NONE { Common::Pass } else { Common::Done(learnt) };
         }
@@ -198,10 +200,11 @@ impl Raft {
         }
     }
 
-    /// Somebody says that `leader` leads `epoch`, which is not below this replica's. Whether that was news.
+    /// Transitions after a peer has reported `leader` for `epoch`, which is at least this replica's. Returns
+    /// true if the state changed.
     fn learn_leader(&mut self, io: &mut Io<'_>, leader: Option<i32>, epoch: i32) -> bool {
         let mine = self.quorum.epoch();
-        assert!(epoch >= mine, "an older epoch {epoch} teaches nothing in {mine}");
+        assert!(epoch >= mine, "the reported epoch {epoch} must not be below the current epoch {mine}");
         let known = self.quorum.leader();
         if epoch == mine && leader.is_some() && known.is_some() && leader != known {
             self.fail(format!(
@@ -211,13 +214,13 @@ impl Raft {
             return false;
         }
         if leader == Some(self.config.node_id) {
-            // This replica led that epoch and lost its disk since. It must not vote in it a second time.
+            // This replica led that epoch and has lost its disk since. It must not vote in it again.
             if epoch > mine {
                 self.become_unattached(io, epoch, leader);
             }
             return epoch > mine;
         }
-        // A leader that this replica knew, and has no longer followed since it was silent, it follows again.
+        // Follow a known leader again that this replica had dropped after a fetch timeout.
         let given_up = matches!(self.quorum.role, Role::Unattached { .. });
         let leader = leader.filter(|id| self.endpoint_of(*id).is_some());
         match leader {
@@ -230,7 +233,8 @@ impl Raft {
         true
     }
 
-    /// A Fetch was answered by the leader that an observer knew and had given up.
+    /// Common handling for responses from the leader, which first lets an observer follow a leader again that
+    /// it had dropped. Returns `None` if the API's handler must continue.
     pub(super) fn learn_fetched(&mut self, io: &mut Io<'_>, standing: Standing) -> Option<bool> {
         let same = standing.epoch == self.quorum.epoch() && standing.error == ErrorCode::NONE;
         if let (Role::Unattached { leader: Some(known), .. }, Some(leader)) =
@@ -249,7 +253,7 @@ impl Raft {
     }
 }
 
-/// What the state asks for as time passes.
+/// Per-role polling.
 impl Raft {
     pub(super) fn poll_unattached(&mut self, io: &mut Io<'_>) -> bool {
         let Role::Unattached { election_deadline, .. } = &self.quorum.role else { return false };
@@ -383,7 +387,7 @@ impl Raft {
     }
 }
 
-/// Transitions, with what goes with them.
+/// Role transitions and their side effects.
 impl Raft {
     fn become_prospective(&mut self, io: &mut Io<'_>) {
         self.quorum.transition_to_prospective(io.now.mono, io.rng);
@@ -419,7 +423,7 @@ impl Raft {
     }
 
     pub(super) fn become_resigned(&mut self, io: &mut Io<'_>, why: &str) {
-        let Role::Leader(leader) = &self.quorum.role else { panic!("{:?} resigns", self.quorum.role.kind()) };
+        let Role::Leader(leader) = &self.quorum.role else { panic!("only a leader can resign, not {:?}", self.quorum.role.kind()) };
         let successors = leader.preferred_successors();
         self.quorum.transition_to_resigned(successors, io.now.mono, io.rng);
         let epoch = self.quorum.epoch();
@@ -427,7 +431,8 @@ impl Raft {
         self.transitioned(io);
     }
 
-    /// An observer's leader is silent: it looks for another, and follows this one again if it is still the leader.
+    /// Handles a follower's fetch timeout. A voter starts a pre-vote; an observer looks for a leader, and
+    /// follows the same one again if it still leads.
     pub(super) fn give_leader_up(&mut self, io: &mut Io<'_>) {
         if self.quorum.is_voter() {
             self.become_prospective(io);
@@ -437,7 +442,7 @@ impl Raft {
         }
     }
 
-    /// A pre-vote was lost: back to the leader, if there is one, or waits for another.
+    /// After a lost pre-vote, follows the known leader again, or else waits for a new one.
     fn lose_pre_vote(&mut self, io: &mut Io<'_>) {
         let (epoch, leader) = (self.quorum.epoch(), self.quorum.leader());
         match leader.filter(|id| *id != self.config.node_id && self.endpoint_of(*id).is_some()) {
@@ -446,7 +451,8 @@ impl Raft {
         }
     }
 
-    /// Whoever waits at a leader that is one no more is sent on; answers to what was asked before are not wanted.
+    /// After a transition, fails the requests parked at a former leader and ignores the responses to earlier
+    /// requests.
     fn transitioned(&mut self, io: &mut Io<'_>) {
         if !self.quorum.is_leader() {
             self.end_change(ErrorCode::NOT_LEADER_OR_FOLLOWER, None);
@@ -462,7 +468,7 @@ impl Raft {
 
 /// The leader's appends.
 impl Raft {
-    /// Gives the records their offsets; they go to the log when the linger time is over.
+    /// Assigns offsets to the records. They go to the log when the linger time has passed.
     pub(super) fn accumulate(
         &mut self,
         io: &Io<'_>,
@@ -482,8 +488,8 @@ impl Raft {
         }
     }
 
-    /// Appends the first batch of the epoch, once the epoch is durable in the log's own checkpoint too. Nothing is
-    /// committed before it is: so it is written at once. Whether it was.
+    /// Appends the first batch of the epoch once the epoch is durable in the log's epoch checkpoint too. It
+    /// skips the linger, because nothing can be committed before it. Returns true if it was appended.
     fn start_epoch(&mut self, io: &mut Io<'_>) -> bool {
         let epoch = self.quorum.epoch();
         if self.log.inner().latest_epoch() != Some(epoch) {
@@ -492,19 +498,19 @@ impl Raft {
         if !self.log.epochs_durable() {
             return false;
         }
-        let Role::Leader(leader) = &self.quorum.role else { panic!("only a leader starts an epoch") };
+        let Role::Leader(leader) = &self.quorum.role else { panic!("only a leader can start an epoch") };
         let base_offset = leader.epoch_start_offset;
         let voters = self.quorum.voters.last();
         let mut control = alloc::vec![leader_change(self.config.node_id, voters, &leader.granting)];
-        // Voters that stand in a bootstrap snapshot only have to be in the log: snapshots of it are not replicated.
-        // So does what the leader says of itself.
+        // Voters that are only in a bootstrap snapshot must be written to the log, because that snapshot is
+        // not replicated. The same goes for the leader's own outdated entry.
         let outdated = self.quorum.voters.last_offset() == Some(-1) || self.is_known_otherwise();
         if self.quorum.voters.kraft_version() >= 1 && outdated {
             control.push(kraft_version(self.quorum.voters.kraft_version()));
             control.push(voters_record(&voters.with(self.local_node())));
         }
         let batch = control_batch(io.codecs, base_offset, epoch, io.now.wall_ms, &control);
-        let batch = batch.expect("an uncompressed batch below the limit");
+        let batch = batch.expect("an uncompressed batch within the size limit can be built");
         for (i, record) in control.iter().enumerate() {
             self.quorum.voters.learn(base_offset + i as i64, record);
         }
@@ -521,7 +527,7 @@ impl Raft {
 
     /// Appends the accumulated batches to the log. [`Raft::flush_leader_log`] must follow.
     pub(super) fn drain_accumulator(&mut self, io: &mut Io<'_>) {
-        let Role::Leader(leader) = &mut self.quorum.role else { panic!("only a leader appends") };
+        let Role::Leader(leader) = &mut self.quorum.role else { panic!("only a leader can drain the accumulator") };
         for batch in leader.accumulator.drain(io.codecs) {
             let (base_offset, bytes) = (batch.base_offset, batch.bytes.clone());
             self.uncommitted.push_back(batch);
@@ -535,7 +541,7 @@ impl Raft {
             Ok(info) => {
                 assert!(
                     info.base_offset == base_offset,
-                    "appended at {}, not {base_offset}",
+                    "the batch was appended at {} instead of its assigned offset {base_offset}",
                     info.base_offset
                 );
                 super::fetch::tell_of_append(io, batch, base_offset);
@@ -544,10 +550,11 @@ impl Raft {
         }
     }
 
-    /// Counts the leader's own log end, then flushes. Parked fetches are answered meanwhile; new inputs wait.
+    /// Counts the leader's own log end offset towards the high watermark, then flushes. Parked fetches are
+    /// completed meanwhile; new inputs wait.
     pub(super) fn flush_leader_log(&mut self, io: &mut Io<'_>) {
         let (end, high_watermark) = (self.log.end_offset(), self.quorum.high_watermark);
-        let Role::Leader(leader) = &mut self.quorum.role else { panic!("only a leader appends") };
+        let Role::Leader(leader) = &mut self.quorum.role else { panic!("only a leader can flush as leader") };
         if let Some(high_watermark) = leader.local_end_offset(end, high_watermark) {
             self.advance_high_watermark(io, high_watermark);
         }
@@ -555,8 +562,8 @@ impl Raft {
     }
 }
 
-/// How long a follower waits before it stands for election when its leader ends its epoch: the preferred one not at
-/// all, each one after it twice as long as the one before.
+/// Returns how long a follower waits before starting an election after EndQuorumEpoch. The preferred
+/// successor does not wait, and each later one waits twice as long as the previous.
 fn end_epoch_backoff_ms(position: usize, candidates: usize, backoff_max_ms: u64) -> u64 {
     if position == 0 {
         return 0;

@@ -1,9 +1,10 @@
-//! Replication: the leader's answers to Fetch, and the follower's fetching (KIP-595, KIP-1166).
+//! Replication: the leader's handling of Fetch, and the follower's fetch loop (KIP-595, KIP-1166).
 //!
-//! A fetch names the end of the replica's log. The leader answers with what follows; with the point from which the
-//! two logs diverge; or with the snapshot that the replica needs first. If there is nothing to say the fetch waits
-//! for the next append, for a new high watermark, or for its time to pass. A voter's fetch says that all before its
-//! offset is flushed: it is the acknowledgement from which the leader computes the high watermark.
+//! A fetch carries the replica's log end offset and last epoch. The leader responds with the following
+//! records, the point at which the logs diverge, or the snapshot that the replica needs first. If there is
+//! nothing new, the fetch is parked until the next append, a new high watermark, or its timeout. A voter's
+//! fetch implies that everything before its offset is flushed, so it is the acknowledgement from which the
+//! leader computes the high watermark.
 
 use alloc::format;
 use alloc::string::ToString;
@@ -25,10 +26,10 @@ use crate::log::AppendError;
 use crate::mutant::Mutant;
 use crate::net::RequestToken;
 
-/// How long a replica lets the leader keep its fetch.
+/// Maximum time that the leader may park a fetch.
 const MAX_FETCH_WAIT_MS: i32 = 500;
 
-/// A fetch that waits at the leader.
+/// A fetch parked at the leader.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ParkedFetch {
     token: RequestToken,
@@ -38,7 +39,7 @@ pub(super) struct ParkedFetch {
 
 /// The leader's side.
 impl Raft {
-    /// Answers a fetch, or keeps it until there is something to say.
+    /// Returns the response to a fetch, or parks the fetch if there is nothing new.
     pub(super) fn answer_fetch(
         &mut self,
         io: &mut Io<'_>,
@@ -107,14 +108,14 @@ impl Raft {
             return; // not a replica
         }
         let high_watermark = self.quorum.high_watermark;
-        let Role::Leader(leader) = &mut self.quorum.role else { panic!("only a leader answers fetches") };
+        let Role::Leader(leader) = &mut self.quorum.role else { panic!("only a leader can serve fetches") };
         let moved = leader.fetched(fetch.replica, fetch.from.offset, high_watermark, io.now);
         if let Some(high_watermark) = moved {
             self.advance_high_watermark(io, high_watermark);
         }
     }
 
-    /// Why a request that only the leader of its epoch can answer is refused.
+    /// Validates a request that only the leader of `epoch` can serve, and returns the error if there is one.
     pub(super) fn refuse_leader_only(&self, epoch: i32) -> Option<ErrorCode> {
         let mine = self.quorum.epoch();
         if epoch < mine {
@@ -122,7 +123,7 @@ impl Raft {
         } else if epoch > mine {
             Some(ErrorCode::UNKNOWN_LEADER_EPOCH)
         } else if !self.quorum.is_leader() {
-            // Observers ask anybody to learn who was elected.
+            // Observers fetch from any peer to discover the leader.
             Some(ErrorCode::NOT_LEADER_OR_FOLLOWER)
         } else if self.shutdown.is_some() {
             Some(ErrorCode::BROKER_NOT_AVAILABLE)
@@ -131,7 +132,7 @@ impl Raft {
         }
     }
 
-    /// Answers the fetches that wait for what has come: records, or a high watermark.
+    /// Completes the parked fetches for which there are new records or a new high watermark.
     pub(super) fn complete_parked(&mut self, io: &mut Io<'_>) {
         if self.parked.is_empty() || !self.quorum.is_leader() {
             return;
@@ -149,14 +150,14 @@ impl Raft {
             let ParkedFetch { token, fetch, .. } = self.parked.remove(i);
             let (standing, fetched) = self.try_fetch(io, &fetch);
             self.outbox.push(Effect::Reply(token, Response::Fetch(standing, fetched)));
-            // The fetch may have moved the high watermark for those before it; nothing else of them changed.
+            // Rescan only if this fetch moved the high watermark, which may make earlier ones ready.
             if self.quorum.high_watermark.unwrap_or(-1) != high_watermark {
                 i = 0;
             }
         }
     }
 
-    /// Answers the fetches that waited long enough: there was nothing new.
+    /// Completes the parked fetches that have timed out, with an empty response.
     pub(super) fn expire_parked(&mut self, io: &mut Io<'_>) {
         let now = io.now.mono;
         let mut i = 0;
@@ -173,7 +174,7 @@ impl Raft {
         }
     }
 
-    /// This replica leads no more: those that wait shall ask the next leader.
+    /// Fails all parked fetches after losing leadership, so that they go to the next leader.
     pub(super) fn send_parked_away(&mut self) {
         for parked in core::mem::take(&mut self.parked) {
             let response = self.nothing_fetched(ErrorCode::NOT_LEADER_OR_FOLLOWER);
@@ -243,7 +244,7 @@ impl Raft {
             return false;
         }
         if self.requests.is_backing_off(leader, io.now.mono) {
-            // The leader does not answer: perhaps somebody else knows another.
+            // The leader is not responding. Another peer may know a newer one.
             self.fetch_from_anybody(io);
             return false;
         }
@@ -265,7 +266,7 @@ impl Raft {
         false
     }
 
-    /// Asks any voter for records: if it does not lead it says who does.
+    /// Fetches from any ready peer, which either is the leader or reports it.
     pub(super) fn fetch_from_anybody(&mut self, io: &mut Io<'_>) {
         let Some(fetch) = self.next_fetch() else { return };
         let known = self.quorum.voters.last();
@@ -278,7 +279,8 @@ impl Raft {
         }
     }
 
-    /// The next fetch; none while what was appended is not flushed, since a voter's fetch says that it is.
+    /// Builds the next fetch. Returns `None` while appended records are unflushed, because a voter's fetch
+    /// acknowledges them.
     fn next_fetch(&self) -> Option<Fetch> {
         let waits = !self.config.mutants.has(Mutant::VoterFetchesUnflushed);
         if waits && self.must_flush() && !self.log.is_flushed() {
@@ -318,7 +320,7 @@ impl Raft {
         useful
     }
 
-    /// The leader answered as it should: this replica follows it for another while.
+    /// Resets the fetch timeout after a successful response from the leader.
     pub(super) fn leader_answered(&mut self, io: &Io<'_>) {
         let timeout = self.config.fetch_timeout;
         if let Role::Follower { fetch_deadline, has_fetched, .. } = &mut self.quorum.role {
@@ -327,7 +329,7 @@ impl Raft {
         }
     }
 
-    /// The logs diverge: cuts what the leader has not. What is committed is never cut.
+    /// Truncates the log at the divergence point. Committed records are never truncated.
     fn cut_log(&mut self, io: &mut Io<'_>, point: OffsetAndEpoch) -> bool {
         if point.epoch < 0 || point.offset < 0 {
             self.warn(io, || format!("the leader sent the diverging point {point:?}"));
@@ -367,7 +369,7 @@ impl Raft {
                     return false;
                 }
                 Err(error) => {
-                    // Damaged on the way, or by the leader: fetched again after a pause.
+                    // Corrupted in transit or by the leader. The records are fetched again after a backoff.
                     self.warn(io, || format!("records of the metadata log were not appended: {error}"));
                     return false;
                 }
@@ -405,15 +407,15 @@ impl Raft {
     }
 }
 
-/// What is committed.
+/// Commit handling.
 impl Raft {
     pub(super) fn advance_high_watermark(&mut self, io: &mut Io<'_>, high_watermark: i64) {
         let before = self.quorum.high_watermark;
         assert!(
             before.is_none_or(|before| before <= high_watermark),
-            "the high watermark goes back from {before:?} to {high_watermark}"
+            "the high watermark must not go back from {before:?} to {high_watermark}"
         );
-        assert!(high_watermark <= self.log.end_offset(), "committed beyond the log end");
+        assert!(high_watermark <= self.log.end_offset(), "the high watermark must not exceed the log end offset");
         self.quorum.high_watermark = Some(high_watermark);
         self.log.update_high_watermark(high_watermark.max(self.log.high_watermark()));
         io.out.event(|| Event::MetadataCommitted { high_watermark });
@@ -424,14 +426,14 @@ impl Raft {
         self.fire_leader_change();
     }
 
-    /// Signals all that is committed and was not signalled yet: from a snapshot, if the log begins later.
+    /// Signals all newly committed batches, starting with a snapshot if the log starts after the next offset.
     fn signal_committed(&mut self, io: &mut Io<'_>, high_watermark: i64) {
         let behind = self.next_committed.is_none_or(|next| next < self.log.start_offset());
         if behind && self.next_committed.is_none_or(|next| next < high_watermark) {
             match self.log.latest_snapshot() {
                 Some(id) if id.offset <= high_watermark => self.signal_snapshot(io, id),
                 Some(_) | None if self.log.start_offset() == 0 => self.next_committed = Some(0),
-                _ => return, // the high watermark is not known as far as the snapshot reaches
+                _ => return, // the high watermark has not reached the snapshot's end yet
             }
         }
         while let Some(next) = self.next_committed.filter(|next| *next < high_watermark && !self.failed) {
@@ -441,7 +443,7 @@ impl Raft {
         }
     }
 
-    /// Signals a batch of this leader whose records are still at hand.
+    /// Signals one of this leader's own batches from memory. Returns false if it must be read from the log.
     fn signal_own(&mut self, next: i64, high_watermark: i64) -> bool {
         while self.uncommitted.front().is_some_and(|batch| batch.base_offset < next) {
             self.uncommitted.pop_front();
@@ -450,7 +452,7 @@ impl Raft {
         if !self.uncommitted.front().is_some_and(own) {
             return false;
         }
-        let batch = self.uncommitted.pop_front().expect("looked at just now");
+        let batch = self.uncommitted.pop_front().expect("the front batch was checked above");
         self.bytes_since_snapshot += batch.bytes.len() as u64;
         self.last_committed_timestamp = batch.append_time;
         self.next_committed = Some(batch.last_offset + 1);
@@ -477,7 +479,7 @@ impl Raft {
             let header = batch.header;
             let (base_offset, last_offset) = (header.base_offset, header.last_offset());
             if last_offset < next || last_offset >= high_watermark {
-                return Ok(()); // the log cuts at batches: neither happens
+                return Ok(()); // cannot happen: reads end on batch boundaries
             }
             next = last_offset + 1;
             timestamp = header.max_timestamp;
@@ -526,7 +528,7 @@ impl Raft {
     }
 }
 
-/// Reports what was appended from `base_offset` on.
+/// Emits an event for the batches appended from `base_offset` on.
 pub(super) fn tell_of_append(io: &mut Io<'_>, records: &Rope, base_offset: i64) {
     io.out.event(|| {
         let headers = Batches::new(records).filter_map(Result::ok).map(|batch| batch.header);

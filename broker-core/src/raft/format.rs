@@ -1,8 +1,8 @@
-//! What a node's log directories hold before it starts for the first time (`kafka-storage format`, `Formatter`).
+//! Formatting of a node's log directories before its first start (`kafka-storage format`, `Formatter`).
 //!
-//! Each log directory gets `meta.properties` and `bootstrap.checkpoint`, which holds the feature levels that the first
-//! active controller writes into the metadata log. A dynamic quorum (KIP-853) also gets the snapshot with offset 0 and
-//! epoch 0 of the metadata log, which names the first voters.
+//! Each log directory gets `meta.properties` and `bootstrap.checkpoint`, which holds the feature levels that
+//! the first active controller writes to the metadata log. A dynamic quorum (KIP-853) also gets a metadata
+//! snapshot at offset 0 and epoch 0 with the initial voters.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -23,7 +23,7 @@ use crate::disk::{Disk, DiskError, Ticket};
 /// The name of the file with the bootstrap records.
 pub const BOOTSTRAP_FILE: &str = "bootstrap.checkpoint";
 
-/// The feature levels with which a cluster of this release begins (4.3-IV0), by name.
+/// Initial feature levels of a cluster of this release (4.3-IV0).
 const FEATURE_LEVELS: [(&str, i16); 6] = [
     ("metadata.version", 30),
     ("eligible.leader.replicas.version", 1),
@@ -33,25 +33,24 @@ const FEATURE_LEVELS: [(&str, i16); 6] = [
     ("transaction.version", 2),
 ];
 
-/// The type of a broker's configuration in a ConfigRecord; without a name it is the cluster's default.
+/// Resource type of a broker in a ConfigRecord. An empty name means the cluster-wide default.
 const BROKER_RESOURCE: i8 = 4;
 
-/// Who a node is, and what its directories are.
+/// Identity and directories of the node to format.
 #[derive(Clone, Debug)]
 pub struct FormatOptions {
-    /// The cluster's id.
     pub cluster_id: String,
     /// `node.id`.
     pub node_id: i32,
     /// The log directories, each with its id.
     pub log_dirs: Vec<(String, Uuid)>,
-    /// Which of them holds the metadata log.
+    /// The directory that holds the metadata log.
     pub metadata_dir: String,
-    /// The first voters of a dynamic quorum (kraft.version 1); absent with `controller.quorum.voters`.
+    /// Initial voters of a dynamic quorum (kraft.version 1); `None` with `controller.quorum.voters`.
     pub voters: Option<VoterSet>,
     /// The bootstrap records: [`default_bootstrap_records`], unless features are set otherwise.
     pub records: Vec<MetadataRecord>,
-    /// The wall clock.
+    /// Wall-clock time in milliseconds.
     pub now_ms: i64,
 }
 
@@ -68,8 +67,9 @@ pub fn default_bootstrap_records() -> Vec<MetadataRecord> {
         .collect()
 }
 
-/// What the first active controller of a cluster writes, as one append: the bootstrap records in a metadata
-/// transaction. With eligible leader replicas the cluster's `min.insync.replicas` becomes a dynamic default.
+/// Returns the first append of a cluster's first active controller: the bootstrap records in a metadata
+/// transaction. With eligible leader replicas, it also sets `min.insync.replicas` as a cluster-wide dynamic
+/// default.
 pub fn activation_records(bootstrap: &[MetadataRecord], min_insync_replicas: &str) -> Vec<MetadataRecord> {
     let elr = bootstrap.iter().any(|record| {
         matches!(record, MetadataRecord::FeatureLevel(it)
@@ -90,7 +90,7 @@ pub fn activation_records(bootstrap: &[MetadataRecord], min_insync_replicas: &st
     records
 }
 
-/// Writes what a new node's directories hold. It is durable when all tickets have come back.
+/// Formats a new node's directories. The files are durable once all returned tickets have completed.
 pub fn format(
     disk: &mut dyn Disk,
     codecs: &dyn Codecs,
@@ -120,7 +120,7 @@ pub fn format(
     Ok(tickets)
 }
 
-/// The bootstrap records of a formatted directory; none if the file is not there.
+/// Reads the bootstrap records of a formatted directory. Returns none if the file is missing.
 pub fn read_bootstrap(
     disk: &mut dyn Disk,
     codecs: &dyn Codecs,
@@ -137,7 +137,7 @@ fn concat(batches: Vec<Bytes>) -> Bytes {
     batches.concat().into()
 }
 
-/// A time as Java's properties files carry it in their comment: `Fri Nov 20 21:24:05 UTC 2026`.
+/// Formats a time as in the header comment of a Java properties file: `Fri Nov 20 21:24:05 UTC 2026`.
 fn java_date(ms: i64) -> String {
     const DAYS: [&str; 7] = ["Thu", "Fri", "Sat", "Sun", "Mon", "Tue", "Wed"];
     const MONTHS: [&str; 12] =

@@ -1,9 +1,10 @@
-//! What the leader of an epoch knows of the replicas: how far they are, the high watermark, whether a majority still
-//! fetches (`LeaderState`, KIP-595, KIP-853).
+//! The leader's state in an epoch: replica progress, the high watermark, and the check that a majority is
+//! still fetching (`LeaderState`, KIP-595, KIP-853).
 //!
-//! The high watermark is the largest offset that a majority of the voters has, the leader included, and only beyond
-//! the start of the leader's own epoch. A voter's fetch offset counts because a voter flushes before it fetches again.
-//! The leader's log end counts at once, but the leader handles no new Fetch before its own flush has finished.
+//! The high watermark is the largest offset that a majority of the voters has, including the leader, and only
+//! counts beyond the start of the leader's own epoch. A voter's fetch offset counts because a voter flushes
+//! before it fetches again. The leader's log end offset counts immediately, but the leader handles no new
+//! Fetch until its own flush has finished.
 
 use crate::mutant::{Mutant, Mutants};
 use alloc::vec::Vec;
@@ -14,22 +15,22 @@ use wire::sorted::SortedMap;
 use super::accumulator::Accumulator;
 use super::voters::{ReplicaKey, VoterSet};
 
-/// An observer that has not fetched for so long is no longer described.
+/// An observer that has not fetched for this long is dropped from DescribeQuorum.
 const OBSERVER_SESSION_TIMEOUT: Nanos = Nanos::from_secs(300);
 
-/// How far a replica is, as the leader knows it.
+/// Replication progress of one replica, as tracked by the leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplicaProgress {
-    /// Who; as a voter with kraft.version 0 without directory id.
+    /// Has no directory id for a voter under kraft.version 0.
     pub key: ReplicaKey,
-    /// Its log end offset, by its last fetch.
+    /// Log end offset according to the replica's last fetch.
     pub end_offset: Option<i64>,
-    /// The wall clock at its last fetch, -1 before it.
+    /// Wall-clock time of the last fetch; -1 before the first.
     pub last_fetch_ms: i64,
-    /// The wall clock when it last had all that the leader had, -1 before.
+    /// Wall-clock time at which the replica was last caught up; -1 if never.
     pub last_caught_up_ms: i64,
     last_fetch: Option<Instant>,
-    /// The leader's log end offset at its last fetch.
+    /// The leader's log end offset at the time of the replica's last fetch.
     last_fetch_leader_end_offset: i64,
 }
 
@@ -45,7 +46,7 @@ impl ReplicaProgress {
         }
     }
 
-    /// A fetch at `offset` while the leader's log ends at `leader_end_offset`.
+    /// Records a fetch at `offset` while the leader's log ends at `leader_end_offset`.
     fn fetched(&mut self, offset: i64, leader_end_offset: i64, now: Now) {
         if offset >= leader_end_offset {
             self.last_caught_up_ms = self.last_caught_up_ms.max(now.wall_ms);
@@ -59,17 +60,17 @@ impl ReplicaProgress {
     }
 }
 
-/// The leader's side of an epoch.
+/// The leader's state in one epoch.
 #[derive(Clone, Debug)]
 pub(super) struct LeaderState {
     local: ReplicaKey,
-    /// The log end offset at which the epoch begins.
+    /// The log end offset when the epoch started.
     pub(super) epoch_start_offset: i64,
-    /// Who voted for it, ascending.
+    /// Ids of the voters that granted their vote, ascending.
     pub(super) granting: Vec<i32>,
-    /// Whether it is committed that this replica does not vote: it resigns.
+    /// True once this replica's removal from the voters is committed, so that it must resign.
     pub(super) is_removed: bool,
-    /// Whether the first batch of the epoch is appended: only after the epoch is durable.
+    /// True once the first batch of the epoch is appended, which requires the epoch to be durable.
     pub(super) epoch_started: bool,
     pub(super) accumulator: Accumulator,
     /// Ordered by id.
@@ -78,12 +79,11 @@ pub(super) struct LeaderState {
     /// The other voters that fetched since the check-quorum timer was last set.
     fetched_voters: Vec<i32>,
     check_quorum_timeout: Nanos,
-    /// When a majority must have fetched; absent if the leader is the only voter.
+    /// Deadline for a majority to have fetched; `None` if the leader is the only voter.
     pub(super) check_quorum_deadline: Option<Instant>,
     begin_quorum_interval: Nanos,
-    /// When BeginQuorumEpoch goes out next; absent if there is nobody to send it to.
+    /// Next time to send BeginQuorumEpoch; `None` if there is no other voter.
     pub(super) begin_quorum_deadline: Option<Instant>,
-    /// Bugs that are switched on.
     pub(super) mutants: Mutants,
 }
 
@@ -97,7 +97,7 @@ impl LeaderState {
         fetch_timeout: Nanos,
         now: Instant,
     ) -> LeaderState {
-        // Half as long again as a follower waits for the leader, for what the network and the disk take.
+        // 1.5 times the follower's fetch timeout, to allow for network and disk latency.
         let check_quorum_timeout = Nanos(fetch_timeout.0 / 2 * 3);
         let alone = voters.is_only_voter(local);
         LeaderState {
@@ -118,20 +118,20 @@ impl LeaderState {
         }
     }
 
-    /// The leader's own log grew. Returns the high watermark if it moves on.
+    /// Updates the leader's own log end offset. Returns the new high watermark if it advances.
     pub(super) fn local_end_offset(&mut self, end_offset: i64, high_watermark: Option<i64>) -> Option<i64> {
         let local = self.local;
         let progress = self.progress_mut(local);
         assert!(
             progress.end_offset.is_none_or(|before| before <= end_offset),
-            "the leader's log end goes back from {:?} to {end_offset}",
+            "the leader's log end offset must not go back from {:?} to {end_offset}",
             progress.end_offset
         );
         progress.end_offset = Some(end_offset);
         self.next_high_watermark(high_watermark)
     }
 
-    /// A replica fetched at `offset`. Returns the high watermark if it moves on.
+    /// Records a replica's fetch at `offset`. Returns the new high watermark if it advances.
     pub(super) fn fetched(
         &mut self,
         replica: ReplicaKey,
@@ -139,7 +139,7 @@ impl LeaderState {
         high_watermark: Option<i64>,
         now: Now,
     ) -> Option<i64> {
-        assert!(replica.id != self.local.id, "the leader fetches from itself");
+        assert!(replica.id != self.local.id, "the leader must not fetch from itself");
         let leader_end_offset = self.local_progress().end_offset.unwrap_or(self.epoch_start_offset);
         self.progress_mut(replica).fetched(offset, leader_end_offset, now);
         self.heard_from(replica, now.mono);
@@ -149,7 +149,8 @@ impl LeaderState {
         }
     }
 
-    /// A replica sent Fetch or FetchSnapshot: if a majority did, the quorum holds for another while.
+    /// Counts a Fetch or FetchSnapshot from a voter, and resets the check-quorum timer once a majority has
+    /// sent one.
     pub(super) fn heard_from(&mut self, replica: ReplicaKey, now: Instant) {
         if self.voter(replica).is_none() || self.check_quorum_deadline.is_none() {
             return;
@@ -165,7 +166,8 @@ impl LeaderState {
         }
     }
 
-    /// The voters that are to hear of this epoch now: those that did not fetch lately. Sets the timer anew.
+    /// Returns the voters that need BeginQuorumEpoch because they have not fetched recently, and resets the
+    /// timer.
     pub(super) fn begin_quorum_epoch_targets(&mut self, now: Instant) -> Vec<i32> {
         let interval = self.begin_quorum_interval;
         self.begin_quorum_deadline = Some(now + interval);
@@ -177,21 +179,21 @@ impl LeaderState {
             .collect()
     }
 
-    /// The other voters, the furthest first: who shall stand for election when this leader resigns.
+    /// Returns the other voters by descending log end offset: the order in which they should run for leader.
     pub(super) fn preferred_successors(&self) -> Vec<ReplicaKey> {
         let mut others: Vec<_> = self.voters.iter().filter(|voter| voter.key.id != self.local.id).collect();
         others.sort_by_key(|voter| (core::cmp::Reverse(voter.end_offset), voter.key));
         others.into_iter().map(|voter| voter.key).collect()
     }
 
-    /// Whether an observer has had all that the leader had, and has fetched since a time of the wall clock.
+    /// Returns true if an observer has been caught up and has fetched after the wall-clock time `since_ms`.
     pub(super) fn is_caught_up(&self, observer: ReplicaKey, since_ms: i64) -> bool {
         self.observers.get(&observer).is_some_and(|progress| {
             progress.last_caught_up_ms > 0 && progress.last_fetch_ms > 0 && progress.last_fetch_ms > since_ms
         })
     }
 
-    /// The voter set changed: progress is kept by replica; who is no voter any more is an observer.
+    /// Replaces the voter set, keeping each replica's progress. Removed voters become observers.
     pub(super) fn set_voters(&mut self, voters: &VoterSet, now: Instant) {
         let mut old: Vec<_> = core::mem::take(&mut self.voters);
         for node in voters.nodes() {
@@ -223,7 +225,7 @@ impl LeaderState {
         &self.voters
     }
 
-    /// The observers that fetched within the last minutes, ordered by key.
+    /// Drops the expired observers and returns the rest, ordered by key.
     pub(super) fn observers(&mut self, now: Instant) -> impl Iterator<Item = &ReplicaProgress> {
         let local = self.local;
         self.observers.retain(|key, progress| {
@@ -232,14 +234,15 @@ impl LeaderState {
         self.observers.values()
     }
 
-    /// The high watermark that the replicas' offsets allow, if it is beyond `current`.
+    /// Computes the high watermark from the voters' offsets. Returns it only if it is beyond `current`.
     fn next_high_watermark(&self, current: Option<i64>) -> Option<i64> {
         let ends = self.voters.iter().map(|voter| voter.end_offset);
         let offset = match self.mutants.has(Mutant::MetadataCommittedByMinority) {
             true => ends.flatten().max()?,
             false => majority_offset(ends)?,
         };
-        // A record of this epoch must be among it (Raft, figure 8): only then no later leader can lack it.
+        // The high watermark must cover a record of this epoch (Raft paper, figure 8). Only then will every
+        // later leader have the committed records.
         let own_epoch =
             offset > self.epoch_start_offset || self.mutants.has(Mutant::MetadataCommittedOfEarlierEpoch);
         let moves = own_epoch && current.is_none_or(|current| offset > current);
@@ -263,7 +266,7 @@ impl LeaderState {
     }
 }
 
-/// The largest offset that more than half of these have; absent while too many are unknown.
+/// Returns the largest offset that more than half of the replicas have, or `None` if too many are unknown.
 fn majority_offset(end_offsets: impl Iterator<Item = Option<i64>>) -> Option<i64> {
     let mut offsets: SmallVec<[Option<i64>; 8]> = end_offsets.collect();
     offsets.sort_unstable_by(|a, b| b.cmp(a));
@@ -313,7 +316,7 @@ mod tests {
 
     #[test]
     fn the_high_watermark_needs_a_record_of_its_own_epoch() {
-        // Epoch 5 begins at 10: that followers have all records before it commits nothing.
+        // Epoch 5 starts at offset 10. Replicating only the records before it commits nothing.
         let mut leader = leader(3, 10);
         assert_eq!(leader.local_end_offset(11, None), None);
         assert_eq!(leader.fetched(key(2), 10, None, at(1)), None);
@@ -322,7 +325,7 @@ mod tests {
         assert_eq!(leader.fetched(key(3), 11, Some(11), at(4)), None, "nothing new");
         assert_eq!(leader.local_end_offset(15, Some(11)), None);
         assert_eq!(leader.fetched(key(3), 13, Some(11), at(5)), Some(13));
-        // A voter that came back with an empty disk does not take the high watermark back.
+        // A voter that returns with an empty disk does not lower the high watermark.
         assert_eq!(leader.fetched(key(3), 0, Some(13), at(6)), None);
         assert_eq!(leader.fetched(key(2), 15, Some(13), at(7)), Some(15));
     }

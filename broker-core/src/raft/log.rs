@@ -1,7 +1,7 @@
-//! The metadata log as the quorum sees it: a [`Log`] and the snapshots beside it (`KafkaMetadataLog`, `RaftLog`).
+//! The metadata log with its snapshots (`KafkaMetadataLog`, `RaftLog`).
 //!
-//! A point of the log is an offset with the epoch of the record before it. Where the log begins above 0 there is a
-//! snapshot from which the state can be built up to that offset.
+//! A position in the log is an offset together with the epoch of the preceding record. If the log starts
+//! above 0, a snapshot covers the state up to that offset.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -19,28 +19,28 @@ use crate::log::{
     Synced,
 };
 
-/// The directory of the metadata log within the metadata log directory.
+/// Name of the metadata partition's directory.
 pub const PARTITION_DIR: &str = "__cluster_metadata-0";
 
-/// Batches are at most so large.
+/// Maximum batch size in bytes.
 pub(super) const MAX_BATCH_BYTES: usize = 8 << 20;
 
-/// A snapshot that is whole and durable.
+/// A complete, durable snapshot.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct SnapshotFile {
     pub(super) size: u64,
-    /// The wall clock of the last record in it.
+    /// Wall-clock timestamp of its last record.
     pub(super) last_timestamp: i64,
 }
 
-/// What a leader says of the point from which a replica wants to go on.
+/// Result of validating a replica's fetch offset and epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Validity {
-    /// The log holds it.
+    /// The position is in the log.
     Valid,
-    /// The replica's log has what this log has not: its end of that epoch, or of the largest one below.
+    /// The replica's log diverges. Holds this log's end of that epoch, or of the largest epoch below it.
     Diverging(OffsetAndEpoch),
-    /// The log begins after it: this snapshot must be fetched.
+    /// The position is before the log start, so this snapshot must be fetched.
     Snapshot(OffsetAndEpoch),
 }
 
@@ -52,7 +52,8 @@ pub(super) struct MetadataLog {
 }
 
 impl MetadataLog {
-    /// Opens the log: checks all batches, since nothing says that it was closed, and drops what snapshots replace.
+    /// Opens the log. Always validates all batches, since there is no clean shutdown marker, and drops what
+    /// snapshots have replaced.
     pub(super) fn open(
         config: &RaftConfig,
         now: Now,
@@ -80,7 +81,6 @@ impl MetadataLog {
         Ok((log, recovered))
     }
 
-    /// Where its files are.
     pub(super) fn dir(&self) -> &str {
         self.log.dir()
     }
@@ -97,22 +97,22 @@ impl MetadataLog {
         self.log.log_end_offset()
     }
 
-    /// The log's end, with the epoch of its last record.
+    /// Returns the log end offset with the epoch of the last record.
     pub(super) fn end(&self) -> OffsetAndEpoch {
         OffsetAndEpoch::new(self.end_offset(), self.last_epoch())
     }
 
-    /// The epoch of the last record, or of the snapshot that the log begins with; 0 if there is nothing.
+    /// Returns the epoch of the last record, or else of the latest snapshot, or else 0.
     pub(super) fn last_epoch(&self) -> i32 {
         self.log.latest_epoch().or(self.latest_snapshot().map(|id| id.epoch)).unwrap_or(0)
     }
 
-    /// Whether everything in it is durable.
+    /// Returns true if the whole log is durable.
     pub(super) fn is_flushed(&self) -> bool {
         self.log.recovery_point() >= self.end_offset()
     }
 
-    /// Begins an epoch at the log's end. Not to be written in before [`MetadataLog::epochs_durable`].
+    /// Starts an epoch at the log end offset. Appends must wait for [`MetadataLog::epochs_durable`].
     pub(super) fn assign_epoch(&mut self, disk: &mut dyn Disk, epoch: i32) {
         let end = self.end_offset();
         self.log.assign_epoch(disk, epoch, end);
@@ -123,7 +123,7 @@ impl MetadataLog {
         self.log.epochs_durable()
     }
 
-    /// Appends batches that bear their offsets and this leader's epoch already.
+    /// Appends batches that already carry their offsets and this leader's epoch.
     pub(super) fn append_as_leader(
         &mut self,
         now: Now,
@@ -137,7 +137,7 @@ impl MetadataLog {
         info
     }
 
-    /// Appends what the leader of `epoch` sent.
+    /// Appends records fetched from the leader of `epoch`.
     pub(super) fn append_as_follower(
         &mut self,
         now: Now,
@@ -195,25 +195,26 @@ impl MetadataLog {
         self.log.update_high_watermark(offset);
     }
 
-    /// The log's own high watermark: what it once was known to be; the quorum's may not be known yet.
+    /// Returns the last known high watermark of the log, which is available even while the quorum's is
+    /// unknown.
     pub(super) fn high_watermark(&self) -> i64 {
         self.log.high_watermark()
     }
 
-    /// Where this log's records of `epoch` end, or else of the largest epoch below.
+    /// Returns the end of `epoch` in this log, or else of the largest epoch below it.
     pub(super) fn end_offset_for_epoch(&self, epoch: i32) -> OffsetAndEpoch {
         let end = self.log.end_offset_for_epoch(epoch);
         if end.epoch < 0 || end.offset < 0 {
-            return self.end(); // an epoch that this log has not seen
+            return self.end(); // the epoch is unknown to this log
         }
         match self.earliest_snapshot() {
-            // The epoch is older than all in the log: what is known of it is the snapshot's.
+            // The epoch is older than any in the log, so only the snapshot has information about it.
             Some(snapshot) if snapshot.offset == end.offset && end.epoch == epoch => snapshot,
             _ => OffsetAndEpoch::new(end.offset, end.epoch),
         }
     }
 
-    /// Whether a replica whose log ends at `point` may go on from there.
+    /// Checks whether a replica whose log ends at `point` can continue fetching from there.
     pub(super) fn validate(&self, point: OffsetAndEpoch) -> Validity {
         if self.start_offset() == 0 && point == OffsetAndEpoch::new(0, 0) {
             return Validity::Valid;
@@ -234,7 +235,7 @@ impl MetadataLog {
         Validity::Valid
     }
 
-    /// Where this log must be cut so that it agrees with a leader whose records of `diverging.epoch` end there.
+    /// Returns the offset to truncate to, given the end of `diverging.epoch` in the leader's log.
     pub(super) fn truncation_offset(&self, diverging: OffsetAndEpoch) -> i64 {
         if diverging.epoch == 0 {
             return diverging.offset.min(self.end_offset());
@@ -243,7 +244,7 @@ impl MetadataLog {
         if local.epoch == diverging.epoch { local.offset.min(diverging.offset) } else { local.offset }
     }
 
-    /// Cuts the tail. Never what is committed: the caller has made sure of it.
+    /// Truncates the log to `offset`, which must not be below the high watermark.
     pub(super) fn truncate_to(
         &mut self,
         now: Now,
@@ -253,7 +254,7 @@ impl MetadataLog {
     ) -> Result<(), LogError> {
         assert!(
             offset >= self.high_watermark(),
-            "the metadata log is cut at {offset}, below its high watermark {}",
+            "the metadata log must not be truncated to {offset}, below its high watermark {}",
             self.high_watermark()
         );
         self.log.truncate_to(now, disk, codecs, offset)?;
@@ -279,12 +280,12 @@ impl MetadataLog {
         self.snapshots.len()
     }
 
-    /// A snapshot is whole, durable and in place.
+    /// Registers a snapshot that is complete, durable and under its final name.
     pub(super) fn add_snapshot(&mut self, id: OffsetAndEpoch, file: SnapshotFile) {
         self.snapshots.insert(id, file);
     }
 
-    /// Starts the log anew at the latest snapshot if that is beyond the log's end. Whether it did.
+    /// Restarts the log at the latest snapshot if that is beyond the log end. Returns true if it did.
     pub(super) fn truncate_to_latest_snapshot(
         &mut self,
         now: Now,
@@ -304,8 +305,9 @@ impl MetadataLog {
         Ok(true)
     }
 
-    /// Deletes what is oldest, snapshot by snapshot, while the log and its snapshots are larger or older than allowed.
-    /// The last snapshot stays (`metadata.max.retention.bytes`, `.ms`). Whether anything was deleted.
+    /// Deletes the oldest data, one snapshot at a time, while the log and its snapshots exceed
+    /// `metadata.max.retention.bytes` or `.ms`. The latest snapshot is kept. Returns true if anything was
+    /// deleted.
     pub(super) fn clean(
         &mut self,
         now: Now,
@@ -328,7 +330,7 @@ impl MetadataLog {
         Ok(cleaned)
     }
 
-    /// Makes a snapshot the log's beginning: deletes segments that lie below it, and older snapshots.
+    /// Moves the log start offset to a snapshot, deleting the segments below it and older snapshots.
     pub(super) fn delete_before_snapshot(
         &mut self,
         now: Now,
@@ -336,7 +338,7 @@ impl MetadataLog {
         codecs: &dyn Codecs,
         id: OffsetAndEpoch,
     ) -> Result<bool, LogError> {
-        assert!(self.snapshots.contains_key(&id), "snapshot {id:?} is not there");
+        assert!(self.snapshots.contains_key(&id), "snapshot {id:?} must be registered");
         if self.start_offset() >= id.offset || id.offset > self.high_watermark() {
             return Ok(false);
         }
@@ -355,13 +357,13 @@ impl MetadataLog {
     fn forget_snapshots_before(&mut self, disk: &mut dyn Disk, id: OffsetAndEpoch) {
         let keep = self.snapshots.split_off(&id);
         for old in core::mem::replace(&mut self.snapshots, keep).into_keys() {
-            // A file that stays behind is removed when the log is opened next.
+            // A file that cannot be removed now is removed the next time the log is opened.
             let _ = disk.remove(&SnapshotName::whole(old).path(self.dir()));
         }
     }
 
-    /// Remembers the snapshots that are whole and removes the others. If the log begins above 0, a snapshot must
-    /// cover what is below.
+    /// Registers the complete snapshots and removes the others. If the log starts above 0, a snapshot must
+    /// cover the offsets below.
     fn recover_snapshots(&mut self, disk: &mut dyn Disk, codecs: &dyn Codecs) -> Result<(), LogError> {
         let dir = self.dir().to_string();
         let error = |error| LogError::Disk { path: dir.clone(), error };
@@ -401,7 +403,7 @@ mod tests {
     use wire::batch::{ControlRecord, control_batch};
     use wire::records::SnapshotFooterRecord;
 
-    /// A log drawn as the epochs of its records, one digit each: `1122` ends at 4.
+    /// Builds a log from one digit per record, its epoch: `1122` ends at offset 4.
     fn drawn(epochs: &str) -> (MetadataLog, MemDisk) {
         let mut disk = MemDisk::new();
         disk.mkdir("data").unwrap();

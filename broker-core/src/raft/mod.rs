@@ -1,31 +1,32 @@
 //! The KRaft quorum: one replica of the metadata log (KIP-500, 595, 630, 853, 996, 1166; `KafkaRaftClient`).
 //!
-//! Voters elect a leader for each epoch, first asking whether they would win (pre-vote); replicas fetch from the
-//! leader, which sends them records, the point from which their logs diverge, or a snapshot to begin with; what a
-//! majority has is committed. Brokers are observers: they run the same code and never vote.
+//! Voters elect a leader for each epoch, after a pre-vote. Replicas fetch from the leader, which sends
+//! records, the point at which their logs diverge, or a snapshot. Records that a majority has are committed.
+//! Brokers are observers: they run the same code but never vote.
 //!
 //! # Contract
 //!
-//! 1. [`Raft::open`] reads what the disk holds.
-//! 2. Requests of peers go into the `handle_*` methods, outcomes of its own requests into [`Raft::handle_outcome`],
-//!    finished syncs into [`Raft::synced`], and [`Raft::on_timer`] is called when [`Raft::deadline`] is due. Each of
-//!    them answers and asks through the `Ctx`.
-//! 3. After each of these, [`Raft::take_signals`] says what happened: what was committed, in order and without gaps;
-//!    who leads; which snapshot replaces the state; or that this node must stop.
-//! 4. The active controller appends through [`Raft::append`] and learns of the commit by a signal.
+//! 1. [`Raft::open`] recovers the state from disk.
+//! 2. Peers' requests go to the `handle_*` methods, outcomes of its own requests to [`Raft::handle_outcome`],
+//!    completed syncs to [`Raft::synced`], and [`Raft::on_timer`] is called when [`Raft::deadline`] is due.
+//!    All of them send requests and responses through the `Ctx`.
+//! 3. After each of these, [`Raft::take_signals`] reports committed batches (in order and without gaps),
+//!    leader changes, snapshots that replace the state, and fatal errors.
+//! 4. The active controller appends through [`Raft::append`], and a signal reports the commit.
 //! 5. When [`Raft::snapshot_needed`], the owner of the state writes it with [`Raft::write_snapshot`].
-//! 6. [`Raft::shutdown`] gives leadership up; once [`Raft::is_shut_down`], [`Raft::close`] flushes the log.
+//! 6. [`Raft::shutdown`] gives up leadership; once [`Raft::is_shut_down`], [`Raft::close`] flushes the log.
 //!
-//! # What waits for the disk
+//! # Durability
 //!
-//! An epoch, a leader or a vote is durable before anybody hears of it, and a leader's epoch before its first append:
-//! while the file `quorum-state` is being written, inputs wait in a queue and answers are held back, as Kafka's
-//! one thread blocks. A voter's append is flushed before its next Fetch tells of it, a snapshot before it is used.
+//! An epoch, a leader or a vote is durable before it is sent to any peer, and a leader's epoch before its
+//! first append. While `quorum-state` is being written, inputs are queued and responses are held back, just
+//! as Kafka's single thread blocks. A voter's append is flushed before its next Fetch acknowledges it, and a
+//! snapshot before it is used.
 //!
-//! The leader appends, counts its own log end, answers the parked fetches, and then flushes
-//! (`KafkaRaftClient.flushLeaderLog`). Inputs wait until that flush has finished, so no Fetch can complete a majority
-//! for records that the leader has not synced. Only a quorum of one needs no Fetch: it commits before its flush, and a
-//! power loss can take committed records from it.
+//! The leader appends, counts its own log end offset, completes the parked fetches, and then flushes
+//! (`KafkaRaftClient.flushLeaderLog`). Inputs wait until that flush has finished, so no Fetch can complete a
+//! majority for records that the leader has not synced. Only a quorum of one needs no Fetch: it commits
+//! before its flush, and a power loss can lose committed records.
 
 mod accumulator;
 mod change_rpc;
@@ -90,14 +91,14 @@ use self::state::{QuorumState, Role};
 use self::turn::Input;
 use self::voters::VoterHistory;
 
-/// How long a shutdown waits for another leader (`KafkaRaftManager.shutdown`).
+/// Maximum time that a shutdown waits for a new leader (`KafkaRaftManager.shutdown`).
 const SHUTDOWN_TIMEOUT_MS: u64 = 5_000;
-/// How often old snapshots and segments are looked at.
+/// Interval of the retention check for old snapshots and segments.
 const CLEAN_INTERVAL_MS: u64 = 60_000;
-/// The level of `metadata.version` of this release, 4.3-IV0: records are written in its versions.
+/// The `metadata.version` level of this release, 4.3-IV0, which determines the record versions.
 const METADATA_VERSION: i16 = 30;
 
-/// A request of the quorum under way: what is kept until its outcome.
+/// Context of an in-flight Raft request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RaftCall {
     peer: i32,
@@ -119,7 +120,7 @@ enum Api {
     UpdateVoter,
 }
 
-/// What a replica may use while it handles an input: the part of the node's `Ctx` below the connections.
+/// The parts of the node's `Ctx` that a replica uses to handle an input: everything except the connections.
 struct Io<'a> {
     now: Now,
     disk: &'a mut dyn Disk,
@@ -138,26 +139,26 @@ struct Shutdown {
 #[derive(Clone, Debug)]
 pub struct Raft {
     config: RaftConfig,
-    /// Whom to ask for the leader: the other voters of the configuration, or its bootstrap servers, whose node ids
-    /// nobody knows, under negative numbers.
+    /// Peers to query for the leader: the other configured voters, or the bootstrap servers, which get
+    /// negative ids because their node ids are unknown.
     bootstrap: Vec<i32>,
-    /// Where leaders are that the log does not name yet, as peers told.
+    /// Endpoints, learned from peers, of leaders that the log does not list yet.
     learned: SortedMap<i32, Endpoint>,
     quorum: QuorumState,
     log: MetadataLog,
     requests: RequestManager,
     parked: Vec<ParkedFetch>,
-    /// The change of the voters that this leader has taken on.
+    /// The voter change in progress on this leader.
     change: Option<VoterChange>,
-    /// The offset of the voters that were last reported.
+    /// Offset of the voter set in the last emitted event.
     told_voters: Option<i64>,
-    /// Own batches that are not committed: their records need not be read again.
+    /// This leader's uncommitted batches, kept to avoid reading them back.
     uncommitted: VecDeque<CompletedBatch>,
-    /// Where the next signal of a commit begins; absent before the first.
+    /// Offset at which the next commit signal starts; `None` before the first.
     next_committed: Option<i64>,
     last_committed_timestamp: i64,
     fired_leader: (Option<i32>, i32),
-    /// The write of `quorum-state` under way.
+    /// The write of `quorum-state` in progress.
     election_write: Option<Ticket>,
     /// Inputs that arrived during that write, or during the leader's flush.
     waiting: VecDeque<Input>,
@@ -173,8 +174,8 @@ pub struct Raft {
 }
 
 impl Raft {
-    /// Reads the metadata log, its snapshots and the election state. What it found must be durable before this
-    /// replica acts on it, so a sync is under way when it returns.
+    /// Recovers the metadata log, its snapshots and the election state. The recovered state must be durable
+    /// before the replica acts on it, so a sync is in progress on return.
     pub fn open(
         config: RaftConfig,
         now: Now,
@@ -197,7 +198,7 @@ impl Raft {
         let mut quorum = QuorumState::start(local, voters, timeouts, stored, log.last_epoch(), now.mono, rng);
         quorum.mutants = config.mutants;
         if quorum.is_only_voter() && quorum.role.kind() != RaftRole::Candidate {
-            quorum.transition_to_prospective(now.mono, rng); // there is nobody to wait for
+            quorum.transition_to_prospective(now.mono, rng); // no other voter to wait for
         }
         if (quorum.is_voter() || config.can_become_voter) && !log.is_flushed() {
             log.flush(now, disk);
@@ -234,22 +235,22 @@ impl Raft {
         Ok(raft)
     }
 
-    // --- requests of peers
+    // --- requests from peers
 
-    /// Vote (52): a candidate asks for this replica's vote, or whether it would get it.
+    /// Vote (52): a request for this replica's vote or pre-vote.
     pub fn handle_vote(&mut self, ctx: &mut Ctx<'_>, token: RequestToken, request: &m::VoteRequest<'_>) {
         let request = rpc::read_vote(request, &self.config.cluster_id);
         self.handle_request(ctx, token, request);
     }
 
-    /// BeginQuorumEpoch (53): a leader says that it won.
+    /// BeginQuorumEpoch (53): a leader announces its election.
     pub fn handle_begin_quorum_epoch(
         &mut self,
         ctx: &mut Ctx<'_>,
         token: RequestToken,
         request: &m::BeginQuorumEpochRequest<'_>,
     ) {
-        // A leader that became a voter lately is where nobody says but itself.
+        // Only the leader itself can report its endpoint if it became a voter recently.
         let leader = request.topics.first().and_then(|t| t.partitions.first()).map_or(-1, |p| p.leader_id);
         let listener = self.config.listener_name.clone();
         for at in request.leader_endpoints.iter().filter(|at| at.name == *listener) {
@@ -259,7 +260,7 @@ impl Raft {
         self.handle_request(ctx, token, request);
     }
 
-    /// EndQuorumEpoch (54): a leader gives up.
+    /// EndQuorumEpoch (54): a leader resigns.
     pub fn handle_end_quorum_epoch(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -302,7 +303,7 @@ impl Raft {
         self.handle_request(ctx, token, request);
     }
 
-    /// What became of a request of this replica.
+    /// Handles the outcome of a request that this replica sent.
     pub fn handle_outcome(&mut self, ctx: &mut Ctx<'_>, call: RaftCall, outcome: CallOutcome) {
         let answer = match outcome {
             CallOutcome::Answered { body, version } => {
@@ -329,31 +330,30 @@ impl Raft {
         self.send_effects(ctx);
     }
 
-    // --- the disk and the clock
+    // --- disk and timers
 
-    /// A sync ended. Whether it was one of this replica's.
+    /// Handles a completed sync. Returns true if it belonged to this replica.
     pub fn synced(&mut self, ctx: &mut Ctx<'_>, ticket: Ticket, result: Result<(), DiskError>) -> bool {
         let mine = self.take_synced(&mut Io::of(ctx), ticket, result);
         self.send_effects(ctx);
         mine
     }
 
-    /// When [`Raft::on_timer`] is to be called.
+    /// Returns the next time to call [`Raft::on_timer`].
     #[inline]
     pub fn deadline(&self) -> Option<Instant> {
         self.deadline
     }
 
-    /// Does what is due.
     pub fn on_timer(&mut self, ctx: &mut Ctx<'_>) {
         self.take_timer(&mut Io::of(ctx));
         self.send_effects(ctx);
     }
 
-    // --- the controller
+    // --- controller interface
 
-    /// Appends records of the active controller, atomically: all of them are committed or none. They go to the log
-    /// when `append.linger` has passed, in one batch with what else was appended meanwhile.
+    /// Appends records of the active controller atomically. They go to the log after the append linger time,
+    /// in one batch with any other appends.
     pub fn append(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -364,19 +364,20 @@ impl Raft {
         at
     }
 
-    /// What happened since the last call, in order.
+    /// Takes the signals since the last call, in order.
     pub fn take_signals(&mut self) -> Vec<Signal> {
         core::mem::take(&mut self.signals)
     }
 
-    /// Whether [`Raft::take_signals`] has anything to give.
+    /// Returns true if there are signals to take.
     pub fn has_signals(&self) -> bool {
         !self.signals.is_empty()
     }
 
-    /// Gives leadership of `epoch` up (the controller cannot go on); nothing if it is gone already.
+    /// Resigns the leadership of `epoch` because the controller cannot continue. Does nothing if it is
+    /// already lost.
     pub fn resign(&mut self, ctx: &mut Ctx<'_>, epoch: i32) {
-        assert!(epoch <= self.quorum.epoch(), "resigns from epoch {epoch}, which is to come");
+        assert!(epoch <= self.quorum.epoch(), "cannot resign from the future epoch {epoch}");
         if self.quorum.is_leader() && self.quorum.epoch() == epoch && !self.is_persisting_election() {
             let mut io = Io::of(ctx);
             self.become_resigned(&mut io, "the controller asked for it");
@@ -387,7 +388,8 @@ impl Raft {
 
     // --- shutdown
 
-    /// Begins to leave: a leader resigns and waits until another is known. See [`Raft::is_shut_down`].
+    /// Starts a graceful shutdown: a leader resigns and waits until a new one is known. See
+    /// [`Raft::is_shut_down`].
     pub fn shutdown(&mut self, ctx: &mut Ctx<'_>) {
         if self.shutdown.is_none() {
             let deadline = ctx.now.mono.plus_millis(SHUTDOWN_TIMEOUT_MS);
@@ -396,54 +398,51 @@ impl Raft {
         self.on_timer(ctx);
     }
 
-    /// Whether a shutdown has ended, by handing over or by its time-out.
+    /// Returns true once the shutdown has completed, by handover or by timeout.
     pub fn is_shut_down(&self) -> bool {
         self.shutdown.is_some_and(|shutdown| shutdown.complete)
     }
 
-    /// Flushes and closes the log. Once [`Raft::is_closed`] the process may end.
+    /// Flushes and closes the log. The process may exit once [`Raft::is_closed`].
     pub fn close(&mut self, ctx: &mut Ctx<'_>) -> Result<(), LogError> {
         self.log.close(ctx.now, ctx.disk, ctx.codecs)
     }
 
-    /// Whether nothing of it waits for the disk.
+    /// Returns true if no disk operation is pending.
     pub fn is_closed(&self) -> bool {
         self.election_write.is_none() && self.snapshot.is_none() && !self.log.inner().flushing()
     }
 
-    // --- looking
+    // --- inspection
 
-    /// The leader, if known, and the epoch. A leader that has resigned is still named.
+    /// Returns the leader, if known, and the epoch. A resigned leader is still reported.
     pub fn leader_and_epoch(&self) -> (Option<i32>, i32) {
         (self.quorum.leader(), self.quorum.epoch())
     }
 
-    /// Whether this replica leads.
     pub fn is_leader(&self) -> bool {
         self.quorum.is_leader()
     }
 
-    /// The epoch.
     pub fn epoch(&self) -> i32 {
         self.quorum.epoch()
     }
 
-    /// What it is.
     pub fn role(&self) -> RaftRole {
         self.quorum.role.kind()
     }
 
-    /// All below is committed; absent while this replica does not know.
+    /// Returns the high watermark, or `None` while it is unknown.
     pub fn high_watermark(&self) -> Option<i64> {
         self.quorum.high_watermark
     }
 
-    /// Where the log ends.
     pub fn log_end_offset(&self) -> i64 {
         self.log.end_offset()
     }
 
-    /// The offset that the next appended record will have; the log end offset where nothing can be appended.
+    /// Returns the offset of the next appended record, or the log end offset if this replica is not the
+    /// leader.
     pub fn next_append_offset(&self) -> i64 {
         match &self.quorum.role {
             Role::Leader(leader) => leader.accumulator.next_offset(),
@@ -456,12 +455,11 @@ impl Raft {
         self.log.inner()
     }
 
-    /// The voters.
     pub fn voters(&self) -> &VoterSet {
         self.quorum.voters.last()
     }
 
-    /// How far each voter is, as DescribeQuorum reports it; empty unless this replica leads.
+    /// Returns each voter's progress, as DescribeQuorum reports it. Empty unless this replica is the leader.
     pub fn voter_progress(&self) -> &[ReplicaProgress] {
         match &self.quorum.role {
             Role::Leader(leader) => leader.voters(),
@@ -479,17 +477,17 @@ impl Raft {
         self.quorum.voters.kraft_version()
     }
 
-    /// The snapshot with which the log begins or could begin.
+    /// Returns the id of the latest snapshot.
     pub fn latest_snapshot(&self) -> Option<OffsetAndEpoch> {
         self.log.latest_snapshot()
     }
 
-    /// For whom this replica voted in its epoch.
+    /// Returns the replica that this one voted for in the current epoch.
     pub fn voted(&self) -> Option<ReplicaKey> {
         self.quorum.election_state().voted
     }
 
-    /// Whether an input would wait for the disk: for the election state, or for the leader's flush.
+    /// Returns true if inputs must wait for the disk: for the election state or for the leader's flush.
     pub fn is_blocked(&self) -> bool {
         self.is_persisting_election() || self.is_leader_flushing()
     }
@@ -504,8 +502,8 @@ impl Raft {
         matches!(&self.quorum.role, Role::Leader(leader) if leader.epoch_started) && !self.log.is_flushed()
     }
 
-    /// Says who leads, if that is news. Of its own leadership a node hears when it has heard of the first batch of
-    /// its epoch, and so of all that was committed before.
+    /// Signals a leader change, if there is one. A node's own leadership is signaled only after the first
+    /// batch of its epoch, and therefore after everything committed earlier.
     fn fire_leader_change(&mut self) {
         let now = match &self.quorum.role {
             Role::Resigned { .. } => return,
@@ -516,7 +514,7 @@ impl Raft {
             }
             _ => (self.quorum.leader(), self.quorum.epoch()),
         };
-        // Unattached may name this very replica, if it forgot that it led: it does not lead now.
+        // Unattached may name this replica if it led the epoch and lost that state. It is not the leader now.
         let now = (now.0.filter(|leader| *leader != self.config.node_id || self.quorum.is_leader()), now.1);
         let fired = self.fired_leader;
         if now.1 > fired.1 || (now.0.is_some() && fired.0.is_none()) {

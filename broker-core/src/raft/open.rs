@@ -1,4 +1,4 @@
-//! What a replica reads of its disk before it begins: the election state, and the voters in the log and its snapshot.
+//! Recovery at startup: the election state, and the voters in the log and its latest snapshot.
 
 use alloc::format;
 use alloc::string::ToString;
@@ -12,10 +12,10 @@ use super::voters::VoterHistory;
 use super::{OpenError, RaftConfig, records, snapshot};
 use crate::disk::{Disk, DiskError};
 
-/// The first of the numbers under which bootstrap servers are asked; -1 means no node everywhere.
+/// Peer id of the first bootstrap server; further ones count down. -1 is reserved for "no node".
 pub(super) const FIRST_BOOTSTRAP_PEER: i32 = -2;
 
-/// Whom to ask for the leader.
+/// Returns the peers to query for the leader.
 pub(super) fn bootstrap_peers(config: &RaftConfig) -> Vec<i32> {
     if !config.voters.is_empty() {
         return config.voters.ids().filter(|id| *id != config.node_id).collect();
@@ -25,7 +25,7 @@ pub(super) fn bootstrap_peers(config: &RaftConfig) -> Vec<i32> {
     servers.map(|(i, _)| FIRST_BOOTSTRAP_PEER - i as i32).collect()
 }
 
-/// Reads the file `quorum-state`; none on a new disk.
+/// Reads `quorum-state`. Returns `None` on a new disk.
 pub(super) fn read_election_state(
     dir: &str,
     disk: &mut dyn Disk,
@@ -41,7 +41,7 @@ pub(super) fn read_election_state(
     }
 }
 
-/// Reads the voters and kraft.version from the latest snapshot and the log behind it.
+/// Reads the voters and kraft.version from the latest snapshot and the log after it.
 pub(super) fn read_voters(
     log: &MetadataLog,
     voters: &mut VoterHistory,

@@ -1,4 +1,4 @@
-//! What a replica sends, and where its peers are. Nothing leaves before the election state is durable.
+//! Outgoing messages and peer endpoints. Nothing is sent before the election state is durable.
 
 use wire::drive::Endpoint;
 
@@ -8,7 +8,7 @@ use super::{Api, Io, Raft, RaftCall, transport};
 use crate::ctx::Ctx;
 use crate::net::{Peer, RequestToken};
 
-/// What a replica wants sent.
+/// A message waiting to be sent.
 #[derive(Clone, Debug)]
 pub(super) enum Effect {
     Reply(RequestToken, Response),
@@ -16,7 +16,7 @@ pub(super) enum Effect {
 }
 
 impl Raft {
-    /// Sends a request if the peer is ready for one. Whether it left.
+    /// Queues a request if the peer is ready for one. Returns true if it was queued.
     pub(super) fn send(&mut self, io: &Io<'_>, peer: i32, request: Request) -> bool {
         if !self.requests.is_ready(peer, io.now.mono) {
             return false;
@@ -31,14 +31,15 @@ impl Raft {
             Request::AddVoter(_) => Api::AddVoter,
             Request::RemoveVoter(_) => Api::RemoveVoter,
             Request::UpdateVoter(_) => Api::UpdateVoter,
-            Request::DescribeQuorum => panic!("a replica describes the quorum only when asked"),
+            Request::DescribeQuorum => panic!("a replica never sends DescribeQuorum"),
         };
         let call = self.requests.sent(peer);
         self.outbox.push(Effect::Send(peer, RaftCall { peer, call, api }, request));
         true
     }
 
-    /// Where a peer is: the metadata log names the voters, peers the leader, the configuration the bootstrap servers.
+    /// Returns a peer's endpoint: from the log for voters, from peers for the leader, and from the
+    /// configuration for bootstrap servers.
     pub(super) fn endpoint_of(&self, peer: i32) -> Option<&Endpoint> {
         if peer > FIRST_BOOTSTRAP_PEER {
             let joining = self.change.as_ref().and_then(|change| change.listeners_of(peer)?.first());
@@ -48,7 +49,7 @@ impl Raft {
         self.config.bootstrap_servers.get((FIRST_BOOTSTRAP_PEER - peer) as usize)
     }
 
-    /// A peer says where a node is. What the log says of voters goes before it.
+    /// Records an endpoint reported by a peer. Voter endpoints in the log take precedence.
     pub(super) fn learn_endpoint(&mut self, id: i32, host: &str, port: u16) {
         let known = self.endpoint_of(id).is_some_and(|at| &*at.host == host && at.port == port);
         if id >= 0 && !known && self.quorum.voters.last().endpoint(id).is_none() {

@@ -1,6 +1,8 @@
-//! The file `quorum-state`: epoch, leader and vote, durable before they are told (KIP-595, `FileQuorumStateStore`).
+//! The `quorum-state` file: epoch, leader and vote, made durable before any peer learns of them (KIP-595,
+//! `FileQuorumStateStore`).
 //!
-//! One line of JSON. Version 0 (kraft.version 0) names the voters, version 1 (KIP-853) the voted directory.
+//! The file is one line of JSON. Version 0 (kraft.version 0) lists the voters; version 1 (KIP-853) adds the
+//! voted directory id instead.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -14,20 +16,19 @@ use super::voters::ReplicaKey;
 /// The file's name within `__cluster_metadata-0`.
 pub const FILE_NAME: &str = "quorum-state";
 
-/// What survives a restart of the election.
+/// The election state that survives a restart.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ElectionState {
-    /// The epoch.
     pub epoch: i32,
-    /// Its leader, if known.
+    /// Leader of the epoch, if known.
     pub leader: Option<i32>,
-    /// Whom this replica voted for in it.
+    /// The replica that this one voted for in the epoch.
     pub voted: Option<ReplicaKey>,
     /// The voters' ids; empty in version 1.
     pub voters: Vec<i32>,
 }
 
-/// Why a quorum-state file cannot be read.
+/// Error from parsing a `quorum-state` file.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum QuorumStateError {
     /// The file is not UTF-8.
@@ -42,20 +43,20 @@ pub enum QuorumStateError {
         column: usize,
     },
     /// A required field is missing, or is not a 32-bit integer.
-    #[error("{INVALID}: `{0}` is missing or no number")]
+    #[error("{INVALID}: `{0}` is missing or not a number")]
     Field(&'static str),
     /// `data_version` is neither 0 nor 1.
     #[error("{INVALID}: unknown data_version {0}")]
     Version(i32),
     /// `votedDirectoryId` is not a UUID.
-    #[error("{INVALID}: votedDirectoryId `{0}` is no id")]
+    #[error("{INVALID}: votedDirectoryId `{0}` is not a UUID")]
     DirectoryId(String),
 }
 
-const INVALID: &str = "quorum-state is not what a node writes";
+const INVALID: &str = "malformed quorum-state file";
 
 impl ElectionState {
-    /// The text of the file at a kraft.version.
+    /// Serializes the state in the format for `kraft_version`.
     pub fn to_text(&self, kraft_version: i16) -> String {
         let leader = self.leader.unwrap_or(-1);
         let voted = self.voted.map_or(-1, |key| key.id);
@@ -70,7 +71,7 @@ impl ElectionState {
         let mut voters = String::new();
         for (i, id) in self.voters.iter().enumerate() {
             let comma = if i == 0 { "" } else { "," };
-            write!(voters, "{comma}{{\"voterId\":{id}}}").expect("a String takes all");
+            write!(voters, "{comma}{{\"voterId\":{id}}}").expect("writing to a String cannot fail");
         }
         format!(
             "{{\"clusterId\":\"\",\"leaderId\":{leader},\"leaderEpoch\":{epoch},\"votedId\":{voted},\
@@ -78,7 +79,7 @@ impl ElectionState {
         )
     }
 
-    /// Reads either version. Unknown fields are passed over, as Kafka's reader does.
+    /// Parses either version. Unknown fields are ignored, as in Kafka.
     pub fn parse(text: &str) -> Result<ElectionState, QuorumStateError> {
         let syntax = |e: serde_json::Error| QuorumStateError::Syntax { line: e.line(), column: e.column() };
         let json: Value = text.parse().map_err(syntax)?;

@@ -1,7 +1,9 @@
-//! The batches of the metadata log and its snapshots: metadata records, and the control records of the quorum.
+//! Encoding and decoding of the batches in the metadata log and its snapshots: metadata records and Raft
+//! control records.
 //!
-//! A metadata record's value is framed by the version of the frame, its kind and its version, all unsigned varints
-//! (`AbstractApiMessageSerde`). Nothing in a log or a snapshot is trusted: what cannot be read is an error.
+//! A metadata record's value starts with the frame version, the record type and the record version, all
+//! unsigned varints (`AbstractApiMessageSerde`). Logs and snapshots are untrusted input: anything unreadable
+//! is an error.
 
 use alloc::string::ToString;
 use alloc::sync::Arc;
@@ -20,21 +22,21 @@ use crate::metadata::{
 
 const FRAME_VERSION: u32 = 1;
 
-/// A batch is not larger than this when it is decompressed.
+/// Maximum decompressed size of a batch, in bytes.
 pub(super) const DECOMPRESSED_LIMIT: usize = 64 << 20;
-/// Memory is reserved for at most this many records of a batch before they are read: the most of one request.
+/// Limit on the records to preallocate for a batch: the most that one request can write.
 const MAX_RESERVED_RECORDS: i32 = 10_000;
 
-/// Why what stands in a log or snapshot cannot be read.
+/// Error from reading a log or a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RecordsError {
-    /// A batch or a record in it is damaged.
+    /// A batch or one of its records is corrupt.
     #[error("{0}")]
     Batch(#[from] BatchError),
-    /// A record's value is not what its kind and version say.
+    /// A record's value does not match its type and version.
     #[error("{0}")]
     Value(#[from] DecodeError),
-    /// A record's frame has another version.
+    /// A record has an unknown frame version.
     #[error("unknown metadata record frame version {0}")]
     Frame(u32),
     /// A record of a data batch has no value.
@@ -42,15 +44,15 @@ pub enum RecordsError {
     Null(i64),
 }
 
-/// The framed value of a record, in the version that a level of `metadata.version` asks for.
+/// Encodes a framed record in the version that the `metadata.version` level requires.
 pub(super) fn encode_record(record: &MetadataRecord, metadata_version: i16) -> Vec<u8> {
     let version = record_version(record, metadata_version);
     let mut w = Writer::with_capacity(64);
     w.uvarint(FRAME_VERSION);
     w.uvarint(record.key() as u32);
     w.uvarint(version as u32);
-    record.encode_fields(&mut w, version).expect("a record has a version that can say what it says");
-    w.into_bytes().expect("checked just now")
+    record.encode_fields(&mut w, version).expect("record_version picks a version that can express the record");
+    w.into_bytes().expect("the record was encoded without error above")
 }
 
 pub(super) fn decode_record(offset: i64, value: Option<&[u8]>) -> Result<MetadataRecord, RecordsError> {
@@ -72,7 +74,7 @@ pub(super) fn decode_record(offset: i64, value: Option<&[u8]>) -> Result<Metadat
 /// or 127 replicas or more.
 #[inline(always)]
 fn usual_partition(value: &[u8]) -> Option<(TopicIdPartition, PartitionRegistration)> {
-    // The frame version, the kind of record and its version.
+    // Frame version, record type and record version.
     let [1, 3, 1 | 2, rest @ ..] = value else { return None };
     let (partition_id, rest) = rest.split_first_chunk()?;
     let (topic_id, rest) = rest.split_first_chunk()?;
@@ -126,14 +128,13 @@ fn short_array<const N: usize>(bytes: &[u8]) -> Option<(&[[u8; N]], &[u8])> {
     Some((elements.as_chunks().0, rest))
 }
 
-/// A batch, read.
+/// A decoded batch.
 #[derive(Clone, Debug)]
 pub(super) struct MetadataBatch {
     pub(super) header: BatchHeader,
     pub(super) content: Content,
 }
 
-/// What a batch holds.
 #[derive(Clone, Debug)]
 pub(super) enum Content {
     /// Metadata records, and the partitions that were read by the fast path instead.
@@ -141,7 +142,7 @@ pub(super) enum Content {
     Control(Vec<ControlRecord>),
 }
 
-/// Reads the whole batches of a piece of the log or of a snapshot, in order.
+/// Decodes the complete batches of a chunk of a log or snapshot, in order.
 pub(super) fn read_batches(
     records: &Rope,
     codecs: &dyn Codecs,
@@ -153,7 +154,7 @@ pub(super) fn read_batches(
     Ok(())
 }
 
-/// Reads the control batches only, with the offset of each record: data is passed over by its headers.
+/// Decodes only the control records, each with its offset. Data batches are skipped by their headers.
 pub(super) fn read_control_records(
     records: &Rope,
     codecs: &dyn Codecs,
@@ -192,14 +193,14 @@ fn read_batch(batch: &Batch, codecs: &dyn Codecs) -> Result<MetadataBatch, Recor
                 let partitions = Vec::with_capacity(if runs.is_empty() { rest } else { 0 });
                 runs.push(PartitionRun { position: data.len(), topic_id: id.topic_id, partitions });
             }
-            runs.last_mut().expect("there is a run").partitions.push((id.partition, registration));
+            runs.last_mut().expect("a run was pushed above if there was none").partitions.push((id.partition, registration));
         }
         Content::Data(data, runs)
     };
     Ok(MetadataBatch { header: batch.header, content })
 }
 
-/// The control record with which an epoch begins.
+/// Builds the control record that starts an epoch.
 pub(super) fn leader_change(leader: i32, voters: &VoterSet, granting: &[i32]) -> ControlRecord {
     let voter = |id| leader_change_message::Voter { voter_id: id, voter_directory_id: Uuid::ZERO };
     ControlRecord::LeaderChange(LeaderChangeMessage {
@@ -236,7 +237,7 @@ fn endpoint((name, at): &(Arc<str>, Endpoint)) -> voters_record::Endpoint {
     voters_record::Endpoint { name: name.to_string(), host: at.host.to_string(), port: at.port }
 }
 
-/// The voters that a control record names.
+/// Returns the voter set in a control record.
 pub(super) fn voter_set(record: &VotersRecord) -> VoterSet {
     let node = |voter: &voters_record::Voter| VoterNode {
         key: ReplicaKey::new(voter.voter_id, voter.voter_directory_id),

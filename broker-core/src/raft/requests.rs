@@ -1,7 +1,8 @@
-//! One request at a time to each peer, with a pause after a failure (`RequestManager`).
+//! Limits each peer to one in-flight request, with a backoff after a failure (`RequestManager`).
 //!
-//! A follower may have only one Fetch under way to anybody: two answers could make it append one offset twice. So
-//! answers are taken only if they belong to the request that is still wanted; a state change forgets them all.
+//! A follower may have only one Fetch in flight across all peers, because two responses could make it append
+//! an offset twice. Responses are therefore accepted only for the request that is still expected, and a state
+//! change cancels all of them.
 
 use alloc::vec::Vec;
 use rand_core::Rng as _;
@@ -16,7 +17,7 @@ enum Connection {
     BackingOff { until: Instant },
 }
 
-/// Requests under way and pauses, by peer.
+/// In-flight requests and backoffs by peer.
 #[derive(Clone, Debug)]
 pub(super) struct RequestManager {
     peers: Vec<(i32, Connection)>,
@@ -29,7 +30,7 @@ impl RequestManager {
         RequestManager { peers: Vec::new(), next_call: 0, retry_backoff }
     }
 
-    /// Whether a request may be sent to the peer now.
+    /// Returns true if a request may be sent to the peer now.
     pub(super) fn is_ready(&self, peer: i32, now: Instant) -> bool {
         match self.connection(peer) {
             Connection::Ready => true,
@@ -38,17 +39,17 @@ impl RequestManager {
         }
     }
 
-    /// Whether the peer failed a moment ago.
+    /// Returns true if the peer is in its backoff after a failure.
     pub(super) fn is_backing_off(&self, peer: i32, now: Instant) -> bool {
         matches!(self.connection(peer), Connection::BackingOff { until } if now < until)
     }
 
-    /// Whether any request waits for its answer.
+    /// Returns true if any request is in flight.
     pub(super) fn has_in_flight(&self) -> bool {
         self.peers.iter().any(|(_, connection)| matches!(connection, Connection::Awaiting { .. }))
     }
 
-    /// A peer of these to which a request may be sent, found from a random start; none while one is under way.
+    /// Returns a ready peer, searching from a random start, or `None` while any request is in flight.
     pub(super) fn find_ready(&self, peers: &[i32], now: Instant, rng: &mut Rng) -> Option<i32> {
         if peers.is_empty() || self.has_in_flight() {
             return None;
@@ -57,7 +58,7 @@ impl RequestManager {
         (0..peers.len()).map(|i| peers[(start + i) % peers.len()]).find(|&peer| self.is_ready(peer, now))
     }
 
-    /// A request leaves; returns the id that its answer must bear.
+    /// Records a sent request and returns the id that identifies its response.
     pub(super) fn sent(&mut self, peer: i32) -> u64 {
         self.next_call += 1;
         let call = self.next_call;
@@ -65,15 +66,15 @@ impl RequestManager {
         call
     }
 
-    /// Whether the answer to `call` is still wanted.
+    /// Returns true if the response to `call` is still expected.
     pub(super) fn is_expected(&self, peer: i32, call: u64) -> bool {
         self.connection(peer) == Connection::Awaiting { call }
     }
 
-    /// The answer came: the peer is ready, or pauses for `retry.backoff` when it was of no use.
+    /// Records a response. The peer becomes ready, or backs off for `retry.backoff` if `success` is false.
     pub(super) fn answered(&mut self, peer: i32, call: u64, useful: bool, now: Instant) {
         if !self.is_expected(peer, call) {
-            return; // the handler changed state, which forgot all requests
+            return; // the handler changed state, which reset all requests
         }
         *self.connection_mut(peer) = if useful {
             Connection::Ready
@@ -82,12 +83,12 @@ impl RequestManager {
         };
     }
 
-    /// Forgets all: answers still to come are not wanted any more.
+    /// Resets all peers, so that outstanding responses are ignored.
     pub(super) fn reset_all(&mut self) {
         self.peers.clear();
     }
 
-    /// When the next pause ends.
+    /// Returns the time at which the next backoff ends.
     pub(super) fn next_ready(&self, now: Instant) -> Option<Instant> {
         self.peers
             .iter()

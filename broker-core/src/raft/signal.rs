@@ -1,4 +1,4 @@
-//! What a replica tells the owner of the metadata state: signals, and why a call failed.
+//! Signals and errors that a replica reports to the owner of the metadata state.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -9,115 +9,105 @@ use super::quorum_state_file::QuorumStateError;
 use crate::disk::DiskError;
 use crate::log::LogError;
 
-/// What happened, for the owner of the metadata state.
+/// A notification for the owner of the metadata state.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Signal {
-    /// A batch is committed. They come in order, without gaps, from where the last one or the snapshot ended.
+    /// A batch was committed. Batches arrive in order and without gaps, starting after the previous batch or
+    /// snapshot.
     Committed {
-        /// The offset of its first record.
         base_offset: i64,
-        /// The offset of its last record.
         last_offset: i64,
         /// The epoch in which it was appended.
         epoch: i32,
-        /// The leader's wall clock at its append.
+        /// The leader's wall-clock time at the append.
         append_time: i64,
-        /// Its records; none in the quorum's own (control) batches.
+        /// Empty for control batches.
         records: Vec<MetadataRecord>,
         /// The batch's PartitionRecords that are not among `records`.
         partitions: Vec<crate::metadata::PartitionRun>,
     },
-    /// The state begins anew from a snapshot.
+    /// The state must be replaced by a snapshot.
     LoadSnapshot {
-        /// It holds all below this offset.
+        /// The snapshot covers all offsets below this one.
         end_offset: i64,
-        /// The epoch of the last record in it.
+        /// Epoch of the snapshot's last record.
         epoch: i32,
-        /// The wall clock of the last record in it.
+        /// Wall-clock timestamp of the snapshot's last record.
         last_timestamp: i64,
-        /// The whole state.
+        /// The complete state.
         records: Vec<MetadataRecord>,
     },
-    /// The leader changed. A node hears of its own leadership only after all committed before it has been signalled,
-    /// the first batch of its epoch included.
+    /// The leader changed. A node's own leadership is signaled only after everything committed before it,
+    /// including the first batch of its epoch.
     LeaderChanged {
         /// The leader, if known.
         leader: Option<i32>,
-        /// Its epoch.
         epoch: i32,
     },
-    /// The node must stop: its metadata disk failed, or the quorum lost what was committed.
+    /// The node must stop: its metadata disk failed, or the quorum lost committed records.
     Fatal {
-        /// In words.
         why: String,
     },
 }
 
-/// Where an append stands. It is committed when a [`Signal::Committed`] reaches `last_offset`.
+/// Offsets of an append. It is committed when a [`Signal::Committed`] reaches `last_offset`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AppendedAt {
-    /// The offset of the first record.
     pub base_offset: i64,
-    /// The offset of the last record.
     pub last_offset: i64,
 }
 
-/// Why records were not appended.
+/// Error from appending records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AppendError {
-    /// This replica does not lead.
     #[error("Append failed because the replica is not the current leader")]
     NotLeader,
-    /// They exceed what one batch can hold.
+    /// The records exceed the maximum batch size.
     #[error("The total record(s) size of {size} exceeds the maximum allowed batch size of {limit}")]
     TooLarge {
-        /// Their size in bytes.
+        /// Size of the records in bytes.
         size: usize,
-        /// What a batch can hold.
+        /// Maximum batch size in bytes.
         limit: usize,
     },
 }
 
-/// Why a snapshot was not begun.
+/// Error from starting a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SnapshotError {
-    /// It is there already, being written, or older than the log.
-    #[error("there is such a snapshot or a later one")]
+    /// The snapshot exists already, another one is being written, or it is older than the log start.
+    #[error("this snapshot or a later one already exists")]
     NotNeeded,
     /// The disk failed; the node must stop.
     #[error("{0}")]
     Disk(DiskError),
 }
 
-/// Why the metadata log could not be opened.
+/// Error from opening the metadata log.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OpenError {
-    /// The log or its snapshots.
+    /// The log or a snapshot is unusable.
     #[error("{0}")]
     Log(#[from] LogError),
-    /// The election state.
+    /// The election state is malformed.
     #[error("{0}")]
     QuorumState(#[from] QuorumStateError),
     /// A file could not be read.
     #[error("{path}: {error}")]
     Disk {
-        /// Which.
         path: String,
-        /// The reason.
         error: DiskError,
     },
-    /// The quorum's own records in the log or a snapshot.
+    /// A control record in the log or a snapshot is unreadable.
     #[error("{0}")]
     Records(String),
-    /// The file names other voters than the configuration does.
+    /// The voters in `quorum-state` differ from the configured ones.
     #[error(
         "Configured voter set: {configured:?} is different from the voter set read from the state file: {stored:?}. \
          Check if the quorum configuration is up to date, or wipe out the local state file if necessary"
     )]
     OtherVoters {
-        /// As configured.
         configured: Vec<i32>,
-        /// As stored.
         stored: Vec<i32>,
     },
 }

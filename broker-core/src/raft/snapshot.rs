@@ -1,9 +1,9 @@
-//! Snapshots of the metadata: their files, writing and loading them, and fetching one from the leader (KIP-630).
+//! Metadata snapshots: file names, writing and loading, and fetching from the leader (KIP-630).
 //!
-//! `OFFSET20-EPOCH10.checkpoint` holds the state up to OFFSET as batches: a header (a control batch, with the voters
-//! if kraft.version is 1), the records, a footer. While it is made its name ends in `.part`; it is flushed before it
-//! gets its own name, and that name is durable before the snapshot is used: before a follower drops its log for it,
-//! before the log below it is deleted, before anybody is told of it.
+//! `OFFSET20-EPOCH10.checkpoint` holds the state up to OFFSET as batches: a header (a control batch, with the
+//! voters if kraft.version is 1), the records, and a footer. It is written under a name ending in `.part`,
+//! flushed, and then renamed. The new name is durable before the snapshot is used: before a follower drops
+//! its log for it, before the log below it is deleted, and before it is reported.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -45,7 +45,7 @@ impl SnapshotName {
         SnapshotName { partial: true, ..SnapshotName::whole(id) }
     }
 
-    /// Reads a name; names of other files are none. Kafka puts a random number before `.part`.
+    /// Parses a file name; returns `None` for other files. Kafka puts a random number before `.part`.
     pub(super) fn parse(name: &str) -> Option<SnapshotName> {
         let (stem, rest) = name.split_once(".checkpoint").or_else(|| {
             let (stem, _) = name.strip_suffix(".checkpoint.part")?.rsplit_once('-')?;
@@ -86,7 +86,7 @@ pub(super) struct Loaded {
     pub(super) records: Vec<MetadataRecord>,
 }
 
-/// The bytes of a snapshot's file, as the disk holds them.
+/// Reads the raw bytes of a snapshot file.
 pub(super) fn read_file(disk: &mut dyn Disk, path: &str) -> Result<Rope, DiskError> {
     let file = disk.open(path, false)?;
     let mut rope = Rope::new();
@@ -95,7 +95,7 @@ pub(super) fn read_file(disk: &mut dyn Disk, path: &str) -> Result<Rope, DiskErr
     read.map(|()| rope)
 }
 
-/// Reads a whole snapshot. It must have its header and its footer.
+/// Loads a snapshot, which must have both its header and its footer.
 pub(super) fn load(disk: &mut dyn Disk, codecs: &dyn Codecs, path: &str) -> Result<Loaded, String> {
     let bytes = read_file(disk, path).map_err(|error| error.to_string())?;
     let mut loaded = Loaded { last_timestamp: -1, records: Vec::new() };
@@ -126,7 +126,7 @@ pub(super) fn load(disk: &mut dyn Disk, codecs: &dyn Codecs, path: &str) -> Resu
     }
 }
 
-/// Size and time of a snapshot that is found when the log is opened.
+/// Reads the size and timestamp of a snapshot found when the log is opened.
 pub(super) fn describe(disk: &mut dyn Disk, codecs: &dyn Codecs, path: &str) -> Result<SnapshotFile, String> {
     let bytes = read_file(disk, path).map_err(|error| error.to_string())?;
     let mut last_timestamp = -1;
@@ -139,7 +139,7 @@ pub(super) fn describe(disk: &mut dyn Disk, codecs: &dyn Codecs, path: &str) -> 
     Ok(SnapshotFile { size: bytes.len() as u64, last_timestamp })
 }
 
-/// The batches of a snapshot.
+/// Builds the batches of a snapshot.
 pub(super) fn build(
     codecs: &dyn Codecs,
     epoch: i32,
@@ -155,7 +155,7 @@ pub(super) fn build(
         control.push(voters_record(voters));
     }
     let mut base_offset = control.len() as i64;
-    let whole = "an uncompressed batch below the limit";
+    let whole = "an uncompressed batch within the size limit can be built";
     let mut batches = alloc::vec![control_batch(codecs, 0, epoch, created_ms, &control).expect(whole)];
     let mut builder = BatchBuilder::with_capacity(4_096);
     let mut complete = |builder: BatchBuilder, base_offset: &mut i64| {
@@ -181,12 +181,12 @@ pub(super) fn build(
     batches
 }
 
-/// How far a snapshot's file is on its way to be durable under its own name.
+/// The pending sync of a snapshot file that is being made durable under its final name.
 #[derive(Clone, Copy, Debug)]
 enum Seal {
-    /// Its content is being flushed.
+    /// The contents are being flushed.
     Content(Ticket),
-    /// Its name is.
+    /// The directory is being synced after the rename.
     Name(Ticket),
 }
 
@@ -198,18 +198,18 @@ impl Seal {
     }
 }
 
-/// What a finished sync made of a file that is being sealed.
+/// State of a snapshot file after one of its syncs has completed.
 #[derive(Clone, Copy, Debug)]
 enum Sealed {
-    /// There is this step to come.
+    /// Another sync is pending.
     Not(Seal),
-    /// It is durable under its own name.
+    /// The file is durable under its final name.
     Durable,
     /// The disk failed.
     Failed,
 }
 
-/// A snapshot of the own state that is being made durable.
+/// A locally generated snapshot that is being made durable.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct WritingSnapshot {
     id: OffsetAndEpoch,
@@ -221,13 +221,13 @@ pub(super) struct WritingSnapshot {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct FetchingSnapshot {
     pub(super) id: OffsetAndEpoch,
-    /// So many bytes are here.
+    /// Number of bytes received so far.
     pub(super) size: u64,
     seal: Option<Seal>,
 }
 
 impl FetchingSnapshot {
-    /// Whether all is here and is being made durable.
+    /// Returns true if the whole snapshot was received and is being made durable.
     pub(super) fn is_sealing(&self) -> bool {
         self.seal.is_some()
     }
@@ -250,9 +250,9 @@ fn sync_file(disk: &mut dyn Disk, path: &str) -> Result<Ticket, DiskError> {
     Ok(ticket)
 }
 
-/// Writing snapshots of the own state.
+/// Writing snapshots of the local state.
 impl Raft {
-    /// Whether the state should be written now: enough was committed since the last snapshot, or enough time passed.
+    /// Returns true if a snapshot is due, by the bytes committed or the time passed since the last one.
     pub fn snapshot_needed(&self, now: Now) -> bool {
         let old = self
             .config
@@ -263,8 +263,8 @@ impl Raft {
         due && self.snapshot.is_none() && !self.failed
     }
 
-    /// Writes a snapshot of the state at `end_offset`, up to which everything was signalled as committed; `epoch` is
-    /// that of the last record before it. It is used once it is durable.
+    /// Writes a snapshot of the state at `end_offset`, up to which everything must have been signaled as
+    /// committed. `epoch` is that of the last record before it. The snapshot is used once it is durable.
     pub fn write_snapshot(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -290,10 +290,10 @@ impl Raft {
         }
         assert!(
             self.next_committed.is_some_and(|next| id.offset <= next),
-            "a snapshot at {} holds what was not signalled as committed",
+            "a snapshot at {} must only contain records signaled as committed",
             id.offset
         );
-        assert!(self.log.validate(id) == Validity::Valid, "snapshot {id:?} does not fit the log");
+        assert!(self.log.validate(id) == Validity::Valid, "snapshot {id:?} must end at a position in the log");
         let kraft_version = self.quorum.voters.kraft_version_at(id.offset - 1);
         let voters = self.quorum.voters.set_at(id.offset - 1).filter(|_| kraft_version > 0);
         let last_timestamp = self.last_committed_timestamp;
@@ -327,7 +327,7 @@ impl Raft {
         self.snapshot_clock = now;
     }
 
-    /// A sync ended: takes it if a snapshot waits for it.
+    /// Handles a completed sync if it belongs to a snapshot. Returns true if it did.
     pub(super) fn snapshot_synced(
         &mut self,
         io: &mut Io<'_>,
@@ -360,7 +360,7 @@ impl Raft {
         true
     }
 
-    /// Takes the next step of making a file durable. An error is fatal.
+    /// Takes the next step in making a snapshot file durable. An error is fatal.
     fn seal_further(
         &mut self,
         io: &mut Io<'_>,
@@ -394,7 +394,7 @@ impl Raft {
         }
     }
 
-    /// Deletes what retention allows, every minute while there is more than one snapshot.
+    /// Applies the retention limits, every minute while there is more than one snapshot.
     pub(super) fn maybe_clean(&mut self, io: &mut Io<'_>) {
         if self.next_clean.is_none_or(|at| io.now.mono < at) {
             return;
@@ -411,13 +411,13 @@ impl Raft {
     }
 }
 
-/// Giving a snapshot to a replica, and fetching one.
+/// Serving and fetching snapshots.
 impl Raft {
     pub(super) fn answer_fetch_snapshot(&mut self, io: &mut Io<'_>, fetch: &FetchSnapshot) -> Response {
         if let Some(error) = self.refuse_leader_only(fetch.epoch) {
             return self.no_chunk(error);
         }
-        // A bootstrap snapshot is not replicated: what it holds is in the log.
+        // A bootstrap snapshot is not replicated, because its contents are in the log.
         let known = self.log.snapshot(fetch.snapshot).filter(|_| fetch.snapshot.offset > 0);
         let Some(file) = known else { return self.no_chunk(ErrorCode::SNAPSHOT_NOT_FOUND) };
         if fetch.position < 0 || fetch.position as u64 >= file.size {
@@ -452,7 +452,7 @@ impl Raft {
         Response::FetchSnapshot(self.standing(error), chunk)
     }
 
-    /// The leader's log begins after this one ends: fetches its snapshot.
+    /// Starts fetching the leader's snapshot, because the leader's log starts after this one ends.
     pub(super) fn begin_fetching_snapshot(&mut self, io: &mut Io<'_>, id: OffsetAndEpoch) -> bool {
         if id.epoch < 0 || id.offset <= 0 {
             self.warn(io, || format!("the leader sent the snapshot id {id:?}"));
@@ -487,7 +487,7 @@ impl Raft {
             return false;
         };
         let Some(id) = chunk.snapshot else {
-            // The leader has deleted it since: a fetch will bring the id of another.
+            // The leader has deleted the snapshot since. The next Fetch returns the id of another.
             *fetching_snapshot = None;
             self.leader_answered(io);
             return true;
@@ -522,7 +522,7 @@ impl Raft {
         }
     }
 
-    /// A fetched snapshot is durable: the log starts anew from it.
+    /// Restarts the log from a fetched snapshot that has become durable.
     fn install_snapshot(&mut self, io: &mut Io<'_>, id: OffsetAndEpoch, size: u64) {
         let path = SnapshotName::whole(id).path(self.log.dir());
         let read = read_file(io.disk, &path).map_err(|error| error.to_string()).and_then(|bytes| {

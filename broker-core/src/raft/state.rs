@@ -9,10 +9,10 @@
 //! Resigned    → Unattached (next epoch after the election timeout) | Follower (higher epoch)
 //! ```
 //!
-//! The only voter of a quorum stands for election at once when it starts, whatever it was.
-//! Observers are only ever Unattached or Follower. The epoch never goes back; in one epoch a replica votes for one
-//! replica only; a leader votes for nobody. What changes epoch, leader or vote marks the state dirty: it must be
-//! durable before anything of it is told.
+//! The only voter of a quorum starts an election immediately at startup, whatever its previous role.
+//! Observers are always Unattached or Follower. The epoch never decreases, a replica votes for at most one
+//! replica per epoch, and a leader grants no votes. A change of epoch, leader or vote marks the state dirty:
+//! it must be durable before any peer learns of it.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -27,17 +27,16 @@ use crate::ctx::Rng;
 use crate::event::RaftRole;
 use crate::mutant::{Mutant, Mutants};
 
-/// A point of the log: so many records, the last of them of this epoch. Later logs compare greater.
+/// A position in the log: an end offset and the epoch of the last record. More up-to-date logs compare
+/// greater.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct OffsetAndEpoch {
     /// The epoch of the last record before `offset`.
     pub epoch: i32,
-    /// The end offset.
     pub offset: i64,
 }
 
 impl OffsetAndEpoch {
-    /// A point from its parts.
     pub fn new(offset: i64, epoch: i32) -> OffsetAndEpoch {
         OffsetAndEpoch { epoch, offset }
     }
@@ -57,29 +56,29 @@ impl EpochElection {
         election
     }
 
-    /// A voter's answer. Answers of others are passed over.
+    /// Records a voter's response. Responses of non-voters are ignored.
     pub(super) fn record(&mut self, id: i32, granted: bool) {
         if let Some((_, vote)) = self.votes.iter_mut().find(|(voter, _)| *voter == id) {
             *vote = Some(granted);
         }
     }
 
-    /// Whether a majority granted.
+    /// Returns true if a majority has granted its vote.
     pub(super) fn is_granted(&self) -> bool {
         self.count(Some(true)) >= self.majority()
     }
 
-    /// Whether a majority is out of reach.
+    /// Returns true if a majority is no longer reachable.
     pub(super) fn is_rejected(&self) -> bool {
         self.count(Some(true)) + self.count(None) < self.majority()
     }
 
-    /// Who has not answered.
+    /// Returns the voters that have not responded.
     pub(super) fn unrecorded(&self) -> Vec<i32> {
         self.votes.iter().filter(|(_, vote)| vote.is_none()).map(|(id, _)| *id).collect()
     }
 
-    /// Who granted, ascending.
+    /// Returns the voters that granted their vote, ascending.
     pub(super) fn granting(&self) -> Vec<i32> {
         self.votes.iter().filter(|(_, vote)| *vote == Some(true)).map(|(id, _)| *id).collect()
     }
@@ -93,12 +92,12 @@ impl EpochElection {
     }
 }
 
-/// What a replica is in its epoch, with what belongs to that role alone.
+/// A replica's role in its epoch, with the role's own state.
 #[derive(Clone, Debug)]
 pub(super) enum Role {
     Unattached {
         leader: Option<i32>,
-        /// Observers never stand for election.
+        /// `None` for observers, which never start an election.
         election_deadline: Option<Instant>,
     },
     Prospective {
@@ -114,12 +113,12 @@ pub(super) enum Role {
     Follower {
         leader: i32,
         fetch_deadline: Instant,
-        /// Whether the leader answered a fetch since this replica follows it: then its pre-votes go to nobody.
+        /// True once a fetch from this leader has succeeded. From then on the follower rejects pre-votes.
         has_fetched: bool,
         fetching_snapshot: Option<FetchingSnapshot>,
-        /// When it next asks for a change of the voters, if it wants one.
+        /// Next time to request a voter change, if one is needed.
         ask_at: Instant,
-        /// Whether this leader has accepted an UpdateRaftVoter of this replica.
+        /// True once this leader has accepted an UpdateRaftVoter from this replica.
         has_updated_leader: bool,
     },
     Resigned {
@@ -151,21 +150,20 @@ pub(super) struct QuorumState {
     epoch: i32,
     voted: Option<ReplicaKey>,
     pub(super) role: Role,
-    /// Known in this epoch's role: a new leader has none until a record of its own epoch is on a majority.
+    /// `None` for a new leader until a majority has a record of its own epoch.
     pub(super) high_watermark: Option<i64>,
-    /// Whether epoch, leader or vote changed since they were last handed to the disk.
+    /// True if the epoch, leader or vote has changed since it was last written.
     pub(super) dirty: bool,
-    /// Bugs that are switched on.
     pub(super) mutants: Mutants,
     election_timeout: Nanos,
     fetch_timeout: Nanos,
 }
 
 impl QuorumState {
-    /// The state to begin with, from what the file says and what the log's last epoch is.
+    /// Creates the initial state from the stored election state and the log's last epoch.
     ///
-    /// A replica that led begins Resigned: it cannot vote or lead in that epoch again, so that no record of the
-    /// epoch that it lost with unflushed data is written a second time with other content.
+    /// A former leader starts as Resigned. It cannot vote or lead in that epoch again, so records that it
+    /// lost with unflushed data are never rewritten with different content.
     pub(super) fn start(
         local: ReplicaKey,
         voters: VoterHistory,
@@ -218,7 +216,7 @@ impl QuorumState {
         self.epoch
     }
 
-    /// The leader of the epoch, if known. A leader that resigned still is it.
+    /// Returns the leader of the epoch, if known. A resigned leader still counts.
     pub(super) fn leader(&self) -> Option<i32> {
         match &self.role {
             Role::Unattached { leader, .. } | Role::Prospective { leader, .. } => *leader,
@@ -249,7 +247,7 @@ impl QuorumState {
         self.voters.last().ids().filter(|id| *id != self.local.id).collect()
     }
 
-    /// What the file is to hold.
+    /// Returns the state to persist in `quorum-state`.
     pub(super) fn election_state(&self) -> ElectionState {
         ElectionState {
             epoch: self.epoch,
@@ -259,7 +257,8 @@ impl QuorumState {
         }
     }
 
-    /// Whether this replica would vote for `candidate`, whose log is as long as ours or longer if `up_to_date`.
+    /// Returns true if this replica would vote for `candidate`. `up_to_date` is true if the candidate's log
+    /// is at least as up to date as ours.
     pub(super) fn can_grant_vote(&self, candidate: ReplicaKey, up_to_date: bool, pre_vote: bool) -> bool {
         match &self.role {
             Role::Leader(_) => false,
@@ -274,11 +273,11 @@ impl QuorumState {
         }
     }
 
-    /// Votes for `candidate` in this epoch. Waits a whole election timeout, since the candidate may well win.
+    /// Votes for `candidate` in this epoch, and restarts the election timeout to give it time to win.
     pub(super) fn grant_vote(&mut self, candidate: ReplicaKey, now: Instant, rng: &mut Rng) {
         assert!(candidate.id != self.local.id, "a replica votes for itself only as a candidate");
         if self.voted.is_some() {
-            return; // the same vote, asked for again
+            return; // a repeated request for the same vote
         }
         let timeout = self.random_election_timeout(rng);
         let observer = !self.is_voter();
@@ -290,13 +289,13 @@ impl QuorumState {
                 *deadline = now + timeout;
                 *election = EpochElection::new(self.voters.last(), self.local.id);
             }
-            role => panic!("{:?} grants a vote in epoch {}", role.kind(), self.epoch),
+            role => panic!("{:?} must not grant a vote in epoch {}", role.kind(), self.epoch),
         }
         self.voted = Some(candidate);
         self.dirty = true;
     }
 
-    /// A higher epoch whose leader is not known; or the same epoch, after a pre-vote that was lost.
+    /// Enters a higher epoch whose leader is unknown, or stays in the same epoch after a lost pre-vote.
     pub(super) fn transition_to_unattached(
         &mut self,
         epoch: i32,
@@ -308,13 +307,13 @@ impl QuorumState {
         let prospective = matches!(self.role, Role::Prospective { .. });
         assert!(
             epoch > self.epoch || (same && (prospective || !self.is_voter())),
-            "{:?} of epoch {} becomes Unattached in epoch {epoch}",
+            "{:?} of epoch {} must not become Unattached in epoch {epoch}",
             self.role.kind(),
             self.epoch
         );
         assert!(
             same || leader.is_none_or(|leader| leader == self.local.id),
-            "the leader of a new epoch is followed, unless it is this replica, which has forgotten that it led"
+            "a known leader of a new epoch must be followed, unless it is this replica"
         );
         let fresh = now + self.random_election_timeout(rng);
         let election_deadline = match &self.role {
@@ -328,16 +327,16 @@ impl QuorumState {
         self.role = Role::Unattached { leader, election_deadline };
     }
 
-    /// The leader of this or a higher epoch is known.
+    /// Follows the leader of this or a higher epoch.
     pub(super) fn transition_to_follower(&mut self, epoch: i32, leader: i32, now: Instant) {
-        assert!(leader != self.local.id, "a replica follows itself");
+        assert!(leader != self.local.id, "a replica must not follow itself");
         assert!(epoch >= self.epoch, "epoch {epoch} is older than {}", self.epoch);
         if epoch == self.epoch {
             let other = self.leader().filter(|known| *known != leader);
             assert!(other.is_none(), "epoch {epoch} has two leaders, {leader} and {other:?}");
             assert!(
                 !matches!(self.role, Role::Leader(_) | Role::Resigned { .. } | Role::Follower { .. }),
-                "{:?} of epoch {epoch} becomes a follower in it",
+                "{:?} of epoch {epoch} must not become a follower in the same epoch",
                 self.role.kind()
             );
         }
@@ -345,14 +344,14 @@ impl QuorumState {
         self.role = self.new_follower(leader, now);
     }
 
-    /// A timeout: asks whether it would win. Nothing durable changes.
+    /// Starts a pre-vote after a timeout. No durable state changes.
     pub(super) fn transition_to_prospective(&mut self, now: Instant, rng: &mut Rng) {
-        assert!(self.is_voter(), "an observer stands for election");
+        assert!(self.is_voter(), "an observer must not start a pre-vote");
         let alone = self.is_only_voter();
         assert!(
             !matches!(self.role, Role::Leader(_) | Role::Prospective { .. })
                 && (alone || !matches!(self.role, Role::Resigned { .. })),
-            "{:?} becomes Prospective",
+            "{:?} must not become Prospective",
             self.role.kind()
         );
         let leader = self.leader();
@@ -361,9 +360,9 @@ impl QuorumState {
         self.role = Role::Prospective { leader, election, deadline };
     }
 
-    /// A majority would vote for this replica: asks for votes in the next epoch.
+    /// Starts an election in the next epoch after winning the pre-vote.
     pub(super) fn transition_to_candidate(&mut self, now: Instant, rng: &mut Rng) {
-        assert!(self.is_voter(), "an observer stands for election");
+        assert!(self.is_voter(), "an observer must not become a candidate");
         assert!(
             matches!(self.role, Role::Prospective { .. }),
             "only a Prospective becomes a candidate, not {:?}",
@@ -376,13 +375,13 @@ impl QuorumState {
         self.role = Role::Candidate { election, deadline };
     }
 
-    /// The election is won. The high watermark is unknown until a record of this epoch is on a majority: only
-    /// then is this log known to hold all that former leaders committed.
+    /// Becomes the leader. The high watermark is unknown until a majority has a record of this epoch: only
+    /// then is this log known to hold everything that former leaders committed.
     pub(super) fn transition_to_leader(&mut self, epoch_start_offset: i64, now: Instant) {
         let Role::Candidate { election, .. } = &self.role else {
-            panic!("{:?} becomes leader of epoch {}", self.role.kind(), self.epoch);
+            panic!("{:?} must not become leader of epoch {}", self.role.kind(), self.epoch);
         };
-        assert!(election.is_granted(), "leads epoch {} without a majority", self.epoch);
+        assert!(election.is_granted(), "cannot lead epoch {} without a majority", self.epoch);
         let mut state = LeaderState::new(
             self.local,
             self.epoch,
@@ -399,14 +398,14 @@ impl QuorumState {
         self.role = Role::Leader(Box::new(state));
     }
 
-    /// The leader gives up. The file says already that it led.
+    /// Resigns as leader. The stored state already records the leadership, so nothing is written.
     pub(super) fn transition_to_resigned(
         &mut self,
         preferred_successors: Vec<ReplicaKey>,
         now: Instant,
         rng: &mut Rng,
     ) {
-        assert!(self.is_leader(), "{:?} resigns", self.role.kind());
+        assert!(self.is_leader(), "only a leader can resign, not {:?}", self.role.kind());
         self.role = Role::Resigned {
             unacknowledged: self.other_voters(),
             preferred_successors,
@@ -416,7 +415,7 @@ impl QuorumState {
     }
 
     fn enter_epoch(&mut self, epoch: i32) {
-        assert!(epoch >= self.epoch, "the epoch goes back from {} to {epoch}", self.epoch);
+        assert!(epoch >= self.epoch, "the epoch must not go back from {} to {epoch}", self.epoch);
         if epoch > self.epoch {
             self.epoch = epoch;
             self.voted = None;
@@ -439,7 +438,7 @@ impl QuorumState {
         self.is_voter().then_some(deadline)
     }
 
-    /// From one to two election timeouts, in whole milliseconds.
+    /// Returns a random duration between one and two election timeouts, in whole milliseconds.
     fn random_election_timeout(&self, rng: &mut Rng) -> Nanos {
         let base = self.election_timeout.as_millis();
         if base == 0 {
@@ -487,9 +486,9 @@ mod tests {
             (1, stored(4, None, Some(1)), 3, RaftRole::Candidate, 4, None, Some(1)),
             (1, stored(4, Some(1), None), 4, RaftRole::Resigned, 4, Some(1), None),
             (1, stored(4, Some(2), Some(2)), 4, RaftRole::Follower, 4, Some(2), Some(2)),
-            // The file is older than the log: it says nothing of the log's epoch.
+            // The file is older than the log, so it has no information about the log's epoch.
             (1, stored(4, Some(1), None), 5, RaftRole::Unattached, 5, None, None),
-            // A leader that nobody knows any more.
+            // The stored leader is no longer a known voter.
             (1, stored(4, Some(9), None), 4, RaftRole::Unattached, 4, Some(9), None),
             (11, stored(4, Some(2), None), 4, RaftRole::Follower, 4, Some(2), None),
         ];
@@ -504,7 +503,8 @@ mod tests {
 
     #[test]
     fn votes_are_granted_by_kafkas_rules() {
-        // For each state: pre-vote up to date, pre-vote behind, vote up to date, vote behind; asked by replica 2.
+        // For each state, requests from replica 2: pre-vote up to date, pre-vote behind, vote up to date,
+        // vote behind.
         let leader = || {
             let mut state = start(1, stored(4, None, Some(1)), 0);
             if let Role::Candidate { election, .. } = &mut state.role {

@@ -1,4 +1,4 @@
-//! The metadata records on this node's own disk, for a broker that recovers its logs before it has caught up.
+//! Reads metadata records from the local disk, for a broker that recovers its logs before it has caught up.
 
 use alloc::string::{String, ToString};
 use wire::batch::Batches;

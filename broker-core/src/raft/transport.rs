@@ -1,4 +1,4 @@
-//! The quorum's messages on the node's connections: answers go out, requests go out, answers come in.
+//! Sends Raft requests and responses over the node's connections, and decodes incoming responses.
 
 use alloc::borrow::Cow;
 
@@ -13,7 +13,7 @@ use super::{Api, RaftCall};
 use crate::ctx::Ctx;
 use crate::net::{Call, Peer, RequestToken};
 
-/// Answers a request of a peer, in the version in which it was asked.
+/// Sends the response to a peer's request, in the request's version.
 pub(super) fn reply(ctx: &mut Ctx<'_>, token: RequestToken, response: &Response, w: &Writing<'_>) {
     let v = token.version;
     match response {
@@ -43,11 +43,11 @@ pub(super) fn reply(ctx: &mut Ctx<'_>, token: RequestToken, response: &Response,
             ctx.net.respond(ctx.out, token, &response);
         }
         Response::UpdateVoter(at) => ctx.net.respond(ctx.out, token, &w.update_voter_response(*at)),
-        Response::Versions(_) => panic!("the quorum is not asked for versions"),
+        Response::Versions(_) => panic!("the Raft client never responds to ApiVersions"),
     }
 }
 
-/// Answers a request that was refused as a whole: with nothing but the error.
+/// Sends a response that has only a top-level error.
 fn reply_refused(ctx: &mut Ctx<'_>, token: RequestToken, error: ErrorCode) {
     let error_code = error.0;
     match token.key {
@@ -70,11 +70,11 @@ fn reply_refused(ctx: &mut Ctx<'_>, token: RequestToken, error: ErrorCode) {
         ApiKey::FetchSnapshot => {
             ctx.net.respond(ctx.out, token, &m::FetchSnapshotResponse { error_code, ..Default::default() });
         }
-        key => panic!("{key:?} is no request of the quorum"),
+        key => panic!("{key:?} is not a Raft API"),
     }
 }
 
-/// Sends a request to a peer; the net brings its outcome back.
+/// Sends a request to a peer. The network layer delivers its outcome later.
 pub(super) fn send(
     ctx: &mut Ctx<'_>,
     peer: i32,
@@ -96,7 +96,7 @@ pub(super) fn send(
         Request::FetchSnapshot(it) => {
             ctx.net.call(now, ctx.out, to, &w.fetch_snapshot(it), 1, timeout, owner)
         }
-        Request::DescribeQuorum => panic!("a replica describes the quorum only when asked"),
+        Request::DescribeQuorum => panic!("a replica never sends DescribeQuorum"),
         Request::AddVoter(it) => {
             let ms = timeout.as_millis().min(i32::MAX as u64) as i32;
             ctx.net.call(now, ctx.out, to, &w.add_voter(it, ms), 1, timeout, owner);
@@ -107,14 +107,14 @@ pub(super) fn send(
         Request::UpdateVoter(it) => {
             ctx.net.call(now, ctx.out, to, &w.update_voter(it), 0, timeout, owner);
         }
-        // Up to version 3 a node does not tell of features that begin at 0, as kraft.version does.
+        // Up to version 3, a node omits features whose minimum level is 0, such as kraft.version.
         Request::ApiVersions => {
             ctx.net.call(now, ctx.out, to, &change_rpc::api_versions(), 4, timeout, owner);
         }
     }
 }
 
-/// The answer in a response's body; none if it cannot be read. `learn` hears where nodes are.
+/// Decodes a response body, or returns `None` if it is malformed. Calls `learn` for each node endpoint in it.
 pub(super) fn decode_answer(
     api: Api,
     body: &Rope,

@@ -1,6 +1,7 @@
-//! The turn of the crank: one input at a time, then what follows from it.
+//! Main loop of the Raft client (`KafkaRaftClient.poll`): processes one input at a time, and then its
+//! consequences.
 //!
-//! While the election state is being written, or the leader flushes its log, inputs wait here.
+//! Inputs are queued here while the election state is being written or the leader is flushing its log.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -19,18 +20,18 @@ use crate::log::Synced;
 use crate::mutant::Mutant;
 use crate::net::RequestToken;
 
-/// What happens to a replica.
+/// An input of a replica.
 #[derive(Clone, Debug)]
 pub(super) enum Input {
     Request(RequestToken, Request),
-    /// Absent if the peer did not answer.
+    /// `None` if the peer did not respond.
     Answer(RaftCall, Option<Response>),
 }
 
 impl Raft {
     pub(super) fn take(&mut self, io: &mut Io<'_>, input: Input) {
         if self.failed {
-            return; // the node stops; nobody is answered any more
+            return; // the node is stopping and sends no more responses
         }
         if self.is_blocked() {
             self.waiting.push_back(input);
@@ -89,13 +90,13 @@ impl Raft {
         mine
     }
 
-    /// Goes on as far as it can without waiting for the disk, taking what waited.
+    /// Polls and processes queued inputs until there is no more work or the replica must wait for the disk.
     pub(super) fn proceed(&mut self, io: &mut Io<'_>) {
         loop {
             while !self.failed && !self.is_blocked() && self.poll(io) {}
             self.complete_parked(io);
             if !self.failed && !self.is_blocked() && self.is_removed_leader() {
-                continue; // a fetch that had waited committed it
+                continue; // a parked fetch committed the leader's removal
             }
             self.persist(io.disk);
             if self.failed || self.is_blocked() {
@@ -113,7 +114,7 @@ impl Raft {
             Input::Request(token, request) => self.answer(io, token, request),
             Input::Answer(call, response) => {
                 if !self.requests.is_expected(call.peer, call.call) {
-                    return; // of an earlier state
+                    return; // the request was sent in an earlier state
                 }
                 let useful = match response {
                     Some(response) => self.answered(io, call, response),
@@ -149,12 +150,12 @@ impl Raft {
                 None => return,
             },
             Request::UpdateVoter(update) => self.answer_update_voter(io, update),
-            Request::ApiVersions => panic!("a node answers to ApiVersions, not its quorum"),
+            Request::ApiVersions => panic!("ApiVersions is handled by the node, not by the Raft client"),
         };
         self.outbox.push(Effect::Reply(token, response));
     }
 
-    /// Takes an answer. Whether the peer was of use: if not, it is asked again only after a pause.
+    /// Handles a response. Returns false if the peer should be backed off.
     pub(super) fn answered(&mut self, io: &mut Io<'_>, call: RaftCall, response: Response) -> bool {
         match response {
             Response::Refused(error) => self.refused(io, call, error),
@@ -172,7 +173,7 @@ impl Raft {
         }
     }
 
-    /// Does one thing that the state asks for now; whether it did and there may be more.
+    /// Performs one action that the current role requires. Returns true if it did and there may be more.
     fn poll(&mut self, io: &mut Io<'_>) -> bool {
         if self.poll_shutdown(io) {
             return false;
@@ -187,7 +188,7 @@ impl Raft {
         }
     }
 
-    /// Whether the shutdown has ended, now or before.
+    /// Returns true if the shutdown is complete.
     fn poll_shutdown(&mut self, io: &mut Io<'_>) -> bool {
         let gone = !self.quorum.is_voter() || self.quorum.is_only_voter() || self.quorum.has_remote_leader();
         let Some(shutdown) = &mut self.shutdown else { return false };
@@ -195,12 +196,12 @@ impl Raft {
         shutdown.complete
     }
 
-    /// Hands the election state to the disk if it changed.
+    /// Starts writing the election state if it has changed.
     pub(super) fn persist(&mut self, disk: &mut dyn Disk) {
         if !self.quorum.dirty || self.failed {
             return;
         }
-        assert!(self.election_write.is_none(), "the election state changes while it is being written");
+        assert!(self.election_write.is_none(), "the election state must not change while it is being written");
         let mut state = self.quorum.election_state();
         if self.config.mutants.has(Mutant::VoteNotPersisted) {
             state.voted = None;
@@ -260,10 +261,11 @@ impl Raft {
                 Some(if self.wants_change() { *ask_at.min(fetch_deadline) } else { *fetch_deadline })
             }
             Role::Follower { fetch_deadline, .. } => Some(*fetch_deadline),
-            // The disk lets the epoch start, not the clock: nothing else is done before.
+            // Starting the epoch waits for the disk, not for a timer, and nothing else happens before it.
             Role::Leader(leader) if !leader.epoch_started => return leader.check_quorum_deadline,
             Role::Leader(leader) => {
-                // What a dead voter does not hear is sent again by the timer, not by the retry.
+                // BeginQuorumEpoch to an unresponsive voter is resent by its own timer, not by the retry
+                // backoff.
                 return [
                     leader.check_quorum_deadline,
                     leader.begin_quorum_deadline,
@@ -278,10 +280,10 @@ impl Raft {
         [own, retry].into_iter().flatten().min()
     }
 
-    /// What must hold after every input.
+    /// Checks the invariants that hold after every input.
     pub fn check_invariants(&self) {
         let end = self.log.end_offset();
-        assert!(self.log.start_offset() <= end, "the log ends at {end}, before it starts");
+        assert!(self.log.start_offset() <= end, "the log end offset {end} is below the log start offset");
         assert!(
             self.quorum.high_watermark.is_none_or(|hw| hw <= end),
             "high watermark {:?} is beyond the log end {end}",
@@ -293,21 +295,21 @@ impl Raft {
             self.next_committed,
             self.log.high_watermark()
         );
-        assert!(self.log.last_epoch() <= self.quorum.epoch(), "the log has an epoch that is to come");
+        assert!(self.log.last_epoch() <= self.quorum.epoch(), "the log's last epoch is ahead of the quorum's epoch");
         match &self.quorum.role {
             Role::Leader(leader) => {
                 assert!(leader.epoch_start_offset <= end, "the epoch starts beyond the log end {end}");
                 assert!(
                     self.quorum.high_watermark.is_none_or(|hw| hw > leader.epoch_start_offset)
                         || self.config.mutants.has(Mutant::MetadataCommittedOfEarlierEpoch),
-                    "a leader commits without a record of its epoch"
+                    "a leader must not commit before a record of its own epoch"
                 );
                 if leader.epoch_started {
-                    assert!(leader.accumulator.next_offset() >= end, "offsets are given out twice");
+                    assert!(leader.accumulator.next_offset() >= end, "the accumulator's next offset is below the log end offset");
                 }
             }
-            _ => assert!(self.parked.is_empty(), "fetches wait at a replica that does not lead"),
+            _ => assert!(self.parked.is_empty(), "only a leader may have parked fetches"),
         }
-        assert!(self.waiting.is_empty() || self.is_blocked() || self.failed, "inputs wait for nothing");
+        assert!(self.waiting.is_empty() || self.is_blocked() || self.failed, "inputs may be queued only while the replica is blocked");
     }
 }

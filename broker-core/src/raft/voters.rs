@@ -1,8 +1,8 @@
-//! Who votes: replica keys, the voter set, and its history along the metadata log (KIP-853).
+//! Replica keys, the voter set, and its history along the metadata log (KIP-853).
 //!
-//! With kraft.version 0 the set comes from `controller.quorum.voters` and directory ids play no part. With
-//! kraft.version 1 it comes from `VotersRecord`s, which take effect when they are appended, not when they are
-//! committed; so the set is kept by offset, and truncation of the log brings an older one back.
+//! With kraft.version 0 the set comes from `controller.quorum.voters` and directory ids are ignored. With
+//! kraft.version 1 it comes from `VotersRecord`s, which take effect when appended, not when committed. The
+//! sets are therefore kept by offset, and truncating the log restores an older one.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -16,19 +16,18 @@ use super::records::voter_set;
 /// A replica of the metadata log: a node and the directory that holds the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ReplicaKey {
-    /// The node.
     pub id: i32,
-    /// Its metadata log directory; [`Uuid::ZERO`] when unknown.
+    /// Id of the metadata log directory; [`Uuid::ZERO`] if unknown.
     pub directory_id: Uuid,
 }
 
 impl ReplicaKey {
-    /// A key from its parts.
     pub fn new(id: i32, directory_id: Uuid) -> ReplicaKey {
         ReplicaKey { id, directory_id }
     }
 
-    /// Whether `other` is this replica; a key without a directory id means any directory of the node.
+    /// Returns true if `other` is this replica. A key without a directory id matches any directory of the
+    /// node.
     pub fn matches(&self, other: ReplicaKey) -> bool {
         self.id == other.id && (self.directory_id.is_zero() || self.directory_id == other.directory_id)
     }
@@ -44,14 +43,12 @@ impl fmt::Display for ReplicaKey {
     }
 }
 
-/// One voter.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct VoterNode {
-    /// Node and directory.
     pub key: ReplicaKey,
-    /// Listener names and where they are.
+    /// Listener names with their endpoints.
     pub listeners: Vec<(Arc<str>, Endpoint)>,
-    /// The kraft.version levels that it supports, from and to.
+    /// Minimum and maximum supported kraft.version.
     pub supported_kraft_versions: (i16, i16),
 }
 
@@ -62,7 +59,7 @@ pub struct VoterSet {
 }
 
 impl VoterSet {
-    /// The set of these voters. Of two with one id the first stays.
+    /// Creates a set. Of two voters with the same id, the first is kept.
     pub fn new(mut nodes: Vec<VoterNode>) -> VoterSet {
         nodes.sort_by_key(|node| node.key.id);
         nodes.dedup_by_key(|node| node.key.id);
@@ -88,7 +85,7 @@ impl VoterSet {
         &self.nodes
     }
 
-    /// Their ids, ascending.
+    /// Returns the voter ids, ascending.
     pub fn ids(&self) -> impl Iterator<Item = i32> + '_ {
         self.nodes.iter().map(|node| node.key.id)
     }
@@ -98,35 +95,34 @@ impl VoterSet {
         self.nodes.iter().find(|node| node.key.id == id)
     }
 
-    /// Whether this very replica votes.
+    /// Returns true if this replica, including its directory, is a voter.
     pub fn is_voter(&self, key: ReplicaKey) -> bool {
         self.node(key.id).is_some_and(|node| node.key.matches(key))
     }
 
-    /// Whether this replica is the only voter.
     pub fn is_only_voter(&self, key: ReplicaKey) -> bool {
         self.nodes.len() == 1 && self.is_voter(key)
     }
 
-    /// Where a voter listens for the quorum.
+    /// Returns the endpoint of a voter's first listener.
     pub fn endpoint(&self, id: i32) -> Option<&Endpoint> {
         self.node(id).and_then(|node| node.listeners.first()).map(|(_, endpoint)| endpoint)
     }
 
-    /// The set with this voter: as it is, if it was in it before.
+    /// Returns the set with `node` added, replacing any voter with the same id.
     pub fn with(&self, node: VoterNode) -> VoterSet {
         let others = self.nodes.iter().filter(|other| other.key.id != node.key.id).cloned();
         VoterSet::new(others.chain([node.clone()]).collect())
     }
 
-    /// The set without this very replica; none if it is not in it, or alone.
+    /// Returns the set without exactly this replica, or `None` if it is not a voter or is the only one.
     pub fn without(&self, key: ReplicaKey) -> Option<VoterSet> {
         let found = self.nodes.len() > 1 && self.nodes.iter().any(|node| node.key == key);
         let others = || self.nodes.iter().filter(|node| node.key != key).cloned().collect();
         found.then(|| VoterSet { nodes: others() })
     }
 
-    /// Whether this very replica votes and is in the set with other listeners or other versions than these.
+    /// Returns true if this replica is a voter whose entry differs from the given key, listeners or versions.
     pub fn knows_otherwise(
         &self,
         key: ReplicaKey,
@@ -142,12 +138,10 @@ impl VoterSet {
         self.node(key.id).is_some_and(|node| node.key.matches(key) && !same(node))
     }
 
-    /// How many there are.
     pub fn len(&self) -> usize {
         self.nodes.len()
     }
 
-    /// Whether nobody votes.
     pub fn is_empty(&self) -> bool {
         self.nodes.is_empty()
     }
@@ -162,7 +156,7 @@ pub struct VoterHistory {
 }
 
 impl VoterHistory {
-    /// A history that begins with the configured voters at kraft.version 0.
+    /// Creates a history that starts with the configured voters at kraft.version 0.
     pub fn new(fixed: VoterSet) -> VoterHistory {
         VoterHistory { fixed, sets: Vec::new(), versions: Vec::new() }
     }
@@ -172,12 +166,13 @@ impl VoterHistory {
         self.sets.last().map_or(&self.fixed, |(_, set)| set)
     }
 
-    /// The offset of the record of the set in effect: -1 in a bootstrap snapshot, absent for configured voters.
+    /// Returns the offset of the current set's record: -1 in a bootstrap snapshot, `None` for configured
+    /// voters.
     pub fn last_offset(&self) -> Option<i64> {
         self.sets.last().map(|(offset, _)| *offset)
     }
 
-    /// The set in effect after the record at `offset`; absent for configured voters.
+    /// Returns the set in effect after the record at `offset`; `None` for configured voters.
     pub fn set_at(&self, offset: i64) -> Option<&VoterSet> {
         self.sets.iter().rev().find(|(at, _)| *at <= offset).map(|(_, set)| set)
     }
@@ -192,19 +187,19 @@ impl VoterHistory {
         self.versions.iter().rev().find(|(at, _)| *at <= offset).map_or(0, |(_, version)| *version)
     }
 
-    /// A `VotersRecord` stands at `offset`.
+    /// Records the `VotersRecord` at `offset`.
     pub fn add_set(&mut self, offset: i64, set: VoterSet) {
         self.sets.retain(|(at, _)| *at < offset);
         self.sets.push((offset, set));
     }
 
-    /// A `KRaftVersionRecord` stands at `offset`.
+    /// Records the `KRaftVersionRecord` at `offset`.
     pub fn add_version(&mut self, offset: i64, version: i16) {
         self.versions.retain(|(at, _)| *at < offset);
         self.versions.push((offset, version));
     }
 
-    /// A control record stands at `offset`: takes it if it speaks of voters.
+    /// Applies the control record at `offset` if it sets the voters or kraft.version.
     pub(super) fn learn(&mut self, offset: i64, record: &ControlRecord) {
         match record {
             ControlRecord::KRaftVersion(it) => self.add_version(offset, it.kraft_version),
@@ -213,19 +208,19 @@ impl VoterHistory {
         }
     }
 
-    /// The log was cut to end at `end_offset`.
+    /// Drops the entries from `end_offset` on, after the log was truncated.
     pub fn truncate_new(&mut self, end_offset: i64) {
         self.sets.retain(|(at, _)| *at < end_offset);
         self.versions.retain(|(at, _)| *at < end_offset);
     }
 
-    /// The log begins at `start_offset` now: of what is older only the last is needed.
+    /// Drops all but the last entry below the new log start offset.
     pub fn truncate_old(&mut self, start_offset: i64) {
         drop_all_but_last_below(&mut self.sets, start_offset);
         drop_all_but_last_below(&mut self.versions, start_offset);
     }
 
-    /// Everything is gone: the log starts anew from a snapshot.
+    /// Drops all entries when the log restarts from a snapshot.
     pub fn clear(&mut self) {
         self.sets.clear();
         self.versions.clear();

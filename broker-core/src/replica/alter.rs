@@ -1,8 +1,8 @@
-//! Changes of the ISR: proposed by the leader, decided by the controller (KIP-497, KIP-841, KIP-903).
+//! ISR changes, which the leader proposes and the controller commits (KIP-497, KIP-841, KIP-903).
 //!
-//! One AlterPartition request of a broker is under way at a time; proposals that come meanwhile travel together in the
-//! next. It is repeated until it is answered, or until the metadata overtakes it. Follows Kafka's
-//! `AlterPartitionManager` and `Partition.submitAlterPartition`.
+//! A broker has at most one AlterPartition request in flight; proposals made in the meantime are batched into
+//! the next. A proposal is retried until the controller responds or newer metadata supersedes it. Follows
+//! Kafka's `AlterPartitionManager` and `Partition.submitAlterPartition`.
 
 use alloc::vec::Vec;
 use wire::drive::{Instant, Nanos};
@@ -20,22 +20,20 @@ use crate::event::Event;
 use crate::metadata::MetadataImage;
 use crate::net::{Call, CallOutcome};
 
-/// With broker epochs (KIP-903).
+/// The first version with broker epochs (KIP-903).
 const ALTER_PARTITION_VERSION: i16 = 3;
-/// How long to wait after a failure of the whole request.
+/// Backoff after a top-level failure of the request.
 const RETRY_BACKOFF: Nanos = Nanos::from_millis(50);
 
-/// What is kept of a request to the controller until its answer comes: the replica manager knows the rest, since only
-/// one of a kind is under way.
+/// Identifies an in-flight request to the controller. At most one of each kind is in flight, and the replica
+/// manager holds its details.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AlterPartitionCall {
-    /// AlterPartition.
     AlterPartition,
-    /// AssignReplicasToDirs.
     AssignReplicasToDirs,
 }
 
-/// A proposal that was sent.
+/// A proposal in the in-flight request.
 #[derive(Clone, Copy, Debug)]
 struct Sent {
     topic_id: Uuid,
@@ -44,7 +42,7 @@ struct Sent {
     proposal: u64,
 }
 
-/// Proposals that wait, and those under way.
+/// Unsent and in-flight ISR proposals.
 #[derive(Clone, Debug, Default)]
 pub(super) struct AlterPartitions {
     unsent: SortedMap<PartitionIx, u64>,
@@ -53,20 +51,20 @@ pub(super) struct AlterPartitions {
 }
 
 impl ReplicaManager {
-    /// A follower has caught up: proposes it for the ISR, if it may join.
+    /// Proposes adding a follower to the ISR if it is eligible and has caught up.
     #[cold]
     #[inline(never)]
     pub(super) fn maybe_expand_isr(&mut self, ctx: &mut Ctx<'_>, ix: PartitionIx, id: i32) {
         let partition = self.table.get(ix);
         let Some(view) = partition.view(&self.brokers, self.settings.lag_time_max) else { return };
-        let leading = partition.leading.as_ref().expect("it leads");
+        let leading = partition.leading.as_ref().expect("only a leader has a leader view");
         let Some(follower) = leading.follower(id) else { return };
         if view.may_join(follower, partition.log().high_watermark(), leading.epoch_start_offset) {
             self.propose_isr(ctx, ix, PendingIsr::Expand(id));
         }
     }
 
-    /// Proposes that members of ISRs which do not keep up leave them. Every half `replica.lag.time.max.ms`.
+    /// Proposes removing lagging followers from their ISRs. Runs every half of `replica.lag.time.max.ms`.
     pub(super) fn shrink_isrs(&mut self, ctx: &mut Ctx<'_>) {
         for ix in self.table.all() {
             let partition = self.table.get(ix);
@@ -83,7 +81,7 @@ impl ReplicaManager {
         self.alter.unsent.insert(ix, proposal);
     }
 
-    /// Sends what is proposed, unless a request is under way or a failed one waits for its repetition.
+    /// Sends unsent proposals, unless a request is in flight or in backoff.
     #[inline]
     pub(super) fn send_alter_partitions(&mut self, ctx: &mut Ctx<'_>) {
         if self.alter.unsent.is_empty() || self.alter.in_flight.is_some() || self.alter.retry_at.is_some() {
@@ -114,8 +112,9 @@ impl ReplicaManager {
             sent.push(Sent { topic_id: partition.topic_id, index: partition.index, at: ix, proposal });
             let with_epoch = |id: i32| BrokerState {
                 broker_id: id,
-                // A member that has not fetched from this leader yet has no epoch to tell: if it dies, the controller
-                // takes it out of the ISR and this request is refused for its partition epoch.
+                // The broker epoch of a member that has not fetched from this leader yet is unknown. If that
+                // broker dies, the controller removes it from the ISR, and this request fails on its
+                // partition epoch.
                 broker_epoch: match id == self.node_id {
                     true => self.broker_epoch,
                     false => leading.follower(id).and_then(|f| f.broker_epoch).unwrap_or(-1),
@@ -125,7 +124,8 @@ impl ReplicaManager {
                 partition_index: partition.index,
                 leader_epoch: partition.leader_epoch,
                 new_isr_with_epochs: leading.isr.proposed().into_iter().map(with_epoch).collect(),
-                // An unclean leader needs no further recovery: it says so with its first change.
+                // An uncleanly elected leader needs no further recovery, and reports that with its first
+                // change.
                 leader_recovery_state: 0,
                 partition_epoch: partition.partition_epoch,
                 ..PartitionData::default()
@@ -146,7 +146,7 @@ impl ReplicaManager {
         ctx.net.call(ctx.now, ctx.out, controller, &request, ALTER_PARTITION_VERSION, timeout, call);
     }
 
-    /// The answer to a request to the controller came, or it failed.
+    /// Handles the outcome of an AlterPartition or AssignReplicasToDirs request.
     pub fn handle_alter_partition_outcome(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -162,7 +162,7 @@ impl ReplicaManager {
     }
 
     fn alter_partition_answered(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, outcome: CallOutcome) {
-        let sent = self.alter.in_flight.take().expect("an outcome belongs to the request under way");
+        let sent = self.alter.in_flight.take().expect("an outcome implies a request in flight");
         let response = match &outcome {
             CallOutcome::Answered { body, version } => {
                 let bytes = body.clone();
@@ -193,7 +193,7 @@ impl ReplicaManager {
         self.alter.unsent.entry(sent.at).or_insert(sent.proposal);
     }
 
-    /// The controller's word on one proposal.
+    /// Applies the controller's response for one proposal.
     fn decided(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, sent: Sent, decision: &Decision) {
         let Some(partition) = self.table.try_get_mut(sent.at) else { return };
         let same = partition.topic_id == sent.topic_id && partition.index == sent.index;
@@ -201,7 +201,7 @@ impl ReplicaManager {
             return;
         };
         if leading.isr.pending.is_none() {
-            // The metadata was here first.
+            // A metadata update has already resolved the proposal.
             return;
         }
         match ErrorCode(decision.error_code) {
@@ -215,10 +215,10 @@ impl ReplicaManager {
                 partition.partition_epoch = decision.partition_epoch;
                 self.isr_committed(ctx, image, sent.at, &before.committed);
             }
-            // The controller says that its epochs are ours and that it did nothing: the committed ISR holds.
+            // The epochs were current and the controller changed nothing, so the committed ISR still applies.
             ErrorCode::OPERATION_NOT_ATTEMPTED | ErrorCode::INELIGIBLE_REPLICA => leading.isr.pending = None,
-            // What the controller knows is newer than what this broker does: the metadata will tell. Until then the
-            // proposal may have been applied.
+            // The controller has newer state, which a metadata update will deliver. Until then, assume that
+            // the proposal may have been applied.
             ErrorCode::UNKNOWN_TOPIC_OR_PARTITION
             | ErrorCode::UNKNOWN_TOPIC_ID
             | ErrorCode::FENCED_LEADER_EPOCH
@@ -229,7 +229,8 @@ impl ReplicaManager {
         }
     }
 
-    /// The leader has another committed ISR: its high watermark may move, followers outside of it are watched again.
+    /// Handles a newly committed ISR: the high watermark may advance, and fetches of followers outside of the
+    /// ISR are evaluated again.
     pub(super) fn isr_committed(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -238,7 +239,7 @@ impl ReplicaManager {
         before: &[i32],
     ) {
         let partition = self.table.get(ix);
-        let after = &partition.leading.as_ref().expect("it leads").isr.committed;
+        let after = &partition.leading.as_ref().expect("only a leader's ISR is committed").isr.committed;
         let sorted = |ids: &[i32]| {
             let mut ids = BrokerIds::from_slice(ids);
             ids.sort_unstable();
@@ -256,14 +257,14 @@ impl ReplicaManager {
     }
 }
 
-/// The response, unless the whole request failed and has to be repeated.
+/// Decodes the response. Returns `None` if the entire request failed and must be retried.
 fn decode(body: &wire::Rope, version: i16) -> Option<AlterPartitionResponse> {
     let mut reader = Reader::new(body);
     let response = AlterPartitionResponse::decode(&mut reader, version).ok()?;
     if response.error_code != 0 {
         return None;
     }
-    // Another controller is active: it must hear all of it.
+    // The active controller has changed, so resend all proposals.
     let moved = response.topics.iter().flat_map(|t| &t.partitions);
     let moved = moved.into_iter().any(|p| ErrorCode(p.error_code) == ErrorCode::NOT_CONTROLLER);
     (!moved).then_some(response)

@@ -1,8 +1,9 @@
-//! Appending to partitions that this broker leads, and waiting until what was appended is committed.
+//! Appends to partitions that this broker leads, and waiting for those appends to be committed.
 //!
-//! Producers, transaction markers and the coordinators' own records go the same way: the log takes the batch, followers
-//! and the high watermark hear of it, and whoever asked for `acks=all` is answered when every in-sync replica has it.
-//! Follows Kafka's `ReplicaManager.appendRecords`, `Partition.appendRecordsToLeader` and `DelayedProduce`.
+//! Produce requests, transaction markers and coordinator records share this path: the batch is appended to
+//! the log, waiting fetches and the high watermark are updated, and an `acks=all` request is acknowledged
+//! once every in-sync replica has the batch. Follows Kafka's `ReplicaManager.appendRecords`,
+//! `Partition.appendRecordsToLeader` and `DelayedProduce`.
 
 use alloc::string::String;
 use alloc::sync::Arc;
@@ -30,7 +31,7 @@ pub(super) struct Incoming<'a> {
     pub records: Option<&'a Rope>,
 }
 
-/// The same, kept while the request waits.
+/// Owned copies of a request's partitions, kept while the request waits.
 pub(super) type Kept = Vec<(TopicKey, i32, Option<Rope>)>;
 
 pub(super) fn keep(image: &MetadataImage, incoming: &[Incoming<'_>]) -> Kept {
@@ -47,7 +48,7 @@ pub(super) fn kept(parts: &Kept) -> SmallVec<[Incoming<'_>; 4]> {
         .collect()
 }
 
-/// What is the same for all partitions of a request.
+/// Parameters shared by all partitions of a request.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Terms {
     pub token: RequestToken,
@@ -56,28 +57,28 @@ pub(super) struct Terms {
     pub answer: Answer,
 }
 
-/// As what a request is answered.
+/// Type of response that an append request gets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Answer {
     Produce,
-    /// WriteTxnMarkers: what is appended are markers.
+    /// WriteTxnMarkers.
     Markers,
 }
 
-/// What is answered for one partition.
+/// Result of the append to one partition.
 #[derive(Clone, Debug)]
 pub(super) struct PartitionAnswer {
     pub topic: TopicKey,
     pub index: i32,
     pub error: ErrorCode,
-    /// Of a marker, its position in the request and its producer's id.
+    /// For a marker, its index in the request and its producer id.
     pub marker: Option<(u32, i64)>,
     pub base_offset: i64,
     pub log_append_time: i64,
     pub log_start_offset: i64,
     pub record_errors: Vec<RecordError>,
     pub message: Option<String>,
-    /// Where it was appended.
+    /// The partition, if the append succeeded.
     pub at: Option<PartitionIx>,
     pub required_offset: i64,
     pub pending: bool,
@@ -112,7 +113,7 @@ pub(super) struct DelayedProduce {
     pending: u32,
 }
 
-/// An append whose consequences for others come after this request's own answer.
+/// A completed append whose effects on other requests are deferred until after this request's response.
 #[derive(Clone, Copy)]
 pub(super) struct Touched {
     pub at: PartitionIx,
@@ -120,7 +121,7 @@ pub(super) struct Touched {
 }
 
 impl ReplicaManager {
-    /// What follows from the appends of a request: its answer, now or later, then what others waited for.
+    /// Responds to a request or delays it, then completes other requests that its appends unblocked.
     pub(super) fn appended_all(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -136,16 +137,16 @@ impl ReplicaManager {
         } else {
             self.answer(ctx, image, &terms, parts);
         }
-        for touched in &touched {
-            if touched.high_watermark_moved {
-                self.complete_produces(ctx, image, touched.at);
+        for effect in &touched {
+            if effect.high_watermark_moved {
+                self.complete_produces(ctx, image, effect.at);
             }
         }
         self.complete_ready(ctx, image);
     }
 
-    /// Appends to a partition that is hosted here, if it leads and may acknowledge.
-    #[allow(clippy::too_many_arguments, reason = "one partition's part of a request; all of it is needed")]
+    /// Appends to a local partition if this broker is its leader and the ISR is large enough for `acks`.
+    #[allow(clippy::too_many_arguments, reason = "per-partition state of a request")]
     pub(super) fn append_to(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -170,7 +171,7 @@ impl ReplicaManager {
         let log = self.table.get_mut(ix).log_mut();
         match log.append_on_terms(ctx.now, ctx.disk, ctx.codecs, records, &terms_of_log) {
             Ok(mut info) => {
-                // A retry of what lies in the log already appends nothing; it waits for the commit all the same.
+                // A duplicate appends nothing, but still waits for the original to be committed.
                 if info.bytes > 0 {
                     self.appended(ctx, ix, &mut info, touched);
                 }
@@ -185,7 +186,7 @@ impl ReplicaManager {
         }
     }
 
-    /// A leader's log has grown: its high watermark may move, followers may fetch.
+    /// Handles an append on the leader: notifies waiting fetches and tries to advance the high watermark.
     fn appended(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -254,7 +255,7 @@ impl ReplicaManager {
 
     // --- acks=all
 
-    /// Answers if everything is committed already, otherwise waits.
+    /// Responds if all partitions are already committed, and otherwise adds the request to the purgatory.
     fn await_commit(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -275,19 +276,21 @@ impl ReplicaManager {
         if pending == 0 {
             return self.answer(ctx, image, &terms, parts);
         }
-        // Kafka's broker flushes while it handles the request: only the wait for others has a limit.
+        // Kafka flushes synchronously while handling the request, so only the wait for replication can time
+        // out.
         let terms = if terms.acks == -1 { terms } else { Terms { deadline: Instant(u64::MAX), ..terms } };
         let op = self.purgatory.produces.insert(DelayedProduce { terms, parts, pending });
         self.purgatory.timeouts.insert((terms.deadline, Waiting::Produce(op)));
-        let delayed = self.purgatory.produces.get_mut(op).expect("it was just put there");
+        let delayed = self.purgatory.produces.get_mut(op).expect("the operation was inserted above");
         for part in delayed.parts.iter().filter(|p| p.pending) {
-            let ix = part.at.expect("only what was appended is pending");
+            let ix = part.at.expect("a pending partition has been appended to");
             let partition = self.table.get_mut(ix);
             let waiters = match terms.acks {
                 -1 => &mut partition.produce_waiters,
                 _ => &mut partition.flush_waiters,
             };
-            // A batch of an idempotent producer that came again waits where it lies: others may wait behind it already.
+            // A duplicate batch waits at its original offset, so waiters for later offsets may already be
+            // queued.
             let behind = |w: &&ProduceWaiter| w.required_offset > part.required_offset;
             let behind = waiters.iter().rev().take_while(behind).count();
             let waiter = ProduceWaiter { required_offset: part.required_offset, op };
@@ -295,11 +298,12 @@ impl ReplicaManager {
         }
     }
 
-    /// Whether an append is committed; with too few in-sync replicas it is, but not safely enough.
+    /// Returns true if the wait for an append is over. Sets an error if it was committed with too few in-sync
+    /// replicas.
     fn committed(&self, ix: PartitionIx, part: &mut PartitionAnswer) -> bool {
         let partition = self.table.get(ix);
         let Some(view) = partition.view(&self.brokers, self.settings.lag_time_max) else {
-            // The log directory failed under a later part of the same request.
+            // The log directory failed while a later partition of the same request was appended.
             part.error = ErrorCode::KAFKA_STORAGE_ERROR;
             return true;
         };
@@ -312,7 +316,7 @@ impl ReplicaManager {
         true
     }
 
-    /// The high watermark moved: acknowledges what lies below it.
+    /// Acknowledges the appends below the high watermark.
     pub(super) fn complete_produces(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, ix: PartitionIx) {
         let partition = self.table.get(ix);
         let Some(view) = partition.view(&self.brokers, self.settings.lag_time_max) else { return };
@@ -326,7 +330,7 @@ impl ReplicaManager {
             let waiters = &mut self.table.get_mut(ix).produce_waiters;
             match waiters.front() {
                 Some(first) if first.required_offset <= high_watermark => {
-                    let op = waiters.pop_front().expect("it is there").op;
+                    let op = waiters.pop_front().expect("the first waiter was checked above").op;
                     self.part_done(ctx, image, op, ix, error);
                 }
                 _ => return,
@@ -334,14 +338,14 @@ impl ReplicaManager {
         }
     }
 
-    /// What was appended is durable: requests that waited for that alone are answered.
+    /// Acknowledges requests that were waiting only for a flush.
     pub(super) fn complete_flushed(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, ix: PartitionIx) {
         for waiter in core::mem::take(&mut self.table.get_mut(ix).flush_waiters) {
             self.part_done(ctx, image, waiter.op, ix, ErrorCode::NONE);
         }
     }
 
-    /// The partition cannot commit what waits any more: leadership, log directory or the partition itself is gone.
+    /// Fails all waiting appends after the loss of leadership, the log directory or the replica.
     pub(super) fn fail_produces(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -357,7 +361,7 @@ impl ReplicaManager {
         }
     }
 
-    /// One wait of a request for one partition ended. A request may wait twice for the same partition.
+    /// Completes one pending partition of a request. A request may list the same partition twice.
     fn part_done(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -366,32 +370,32 @@ impl ReplicaManager {
         ix: PartitionIx,
         error: ErrorCode,
     ) {
-        let delayed = self.purgatory.produces.get_mut(op).expect("waiters go with their request");
+        let delayed = self.purgatory.produces.get_mut(op).expect("a waiter is removed together with its delayed produce");
         let part = delayed.parts.iter_mut().find(|p| p.pending && p.at == Some(ix));
-        let part = part.expect("a waiter stands for a pending part");
+        let part = part.expect("every waiter has a pending partition in its request");
         part.pending = false;
         part.error = error;
         delayed.pending -= 1;
         if delayed.pending == 0 {
-            let delayed = self.purgatory.produces.remove(op).expect("it is there");
+            let delayed = self.purgatory.produces.remove(op).expect("the delayed produce was looked up above");
             let was_there = self.purgatory.timeouts.remove(&(delayed.terms.deadline, Waiting::Produce(op)));
-            assert!(was_there, "a waiting request has a time-out");
+            assert!(was_there, "a delayed produce must have a registered timeout");
             self.answer(ctx, image, &delayed.terms, delayed.parts);
         }
     }
 
-    /// The time of a waiting request is up: what is not committed yet may still be.
+    /// Fails the pending partitions of a request that timed out. Their records may still be committed later.
     pub(super) fn produce_timed_out(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, op: u32) {
-        let mut delayed = self.purgatory.produces.remove(op).expect("its time-out was there");
+        let mut delayed = self.purgatory.produces.remove(op).expect("a timeout is removed together with its delayed produce");
         for part in delayed.parts.iter_mut().filter(|p| p.pending) {
             part.error = ErrorCode::REQUEST_TIMED_OUT;
-            let ix = part.at.expect("only what was appended is pending");
+            let ix = part.at.expect("a pending partition has been appended to");
             self.table.get_mut(ix).produce_waiters.retain(|w| w.op != op);
         }
         self.answer(ctx, image, &delayed.terms, delayed.parts);
     }
 
-    /// Tells who asked what became of each partition.
+    /// Sends the response with the result of each partition.
     fn answer(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, terms: &Terms, parts: PartitionAnswers) {
         match terms.answer {
             Answer::Produce => self.answer_produce(ctx, image, terms, parts),

@@ -1,5 +1,5 @@
-//! Which log directory each replica lies in, told to the controller (KIP-858), so that it knows what is lost when a
-//! directory fails. Follows Kafka's `AssignmentsManager`.
+//! Reports the log directory of each replica to the controller (KIP-858), which needs it to know which
+//! replicas a directory failure affects. Follows Kafka's `AssignmentsManager`.
 
 use alloc::vec::Vec;
 use wire::drive::{Instant, Nanos};
@@ -16,9 +16,9 @@ use crate::metadata::{MetadataImage, PartitionRegistration, TopicIdPartition};
 use crate::net::{Call, CallOutcome};
 
 const VERSION: i16 = 0;
-/// Assignments of one request.
+/// Maximum number of assignments per request.
 const MAX_ASSIGNMENTS: usize = 2_250;
-/// How long assignments are collected, and how long the first repetition waits; it doubles up to the second.
+/// Delay for batching assignments. Also the initial retry backoff, which doubles up to `MAX_BACKOFF`.
 const DISPATCH: Nanos = Nanos::from_millis(500);
 const MAX_BACKOFF: Nanos = Nanos::from_secs(10);
 
@@ -32,7 +32,7 @@ pub(super) struct Assignments {
 }
 
 impl ReplicaManager {
-    /// Compares where a replica lies with what the metadata says.
+    /// Queues an assignment if the replica's directory differs from the one in the metadata.
     pub(super) fn check_assignment(
         &mut self,
         ctx: &Ctx<'_>,
@@ -52,7 +52,7 @@ impl ReplicaManager {
         }
     }
 
-    /// Sends what is pending, once its time has come.
+    /// Sends the pending assignments if they are due.
     #[inline]
     pub(super) fn send_assignments(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage) {
         if self.assignments.send_at.is_none_or(|at| at > ctx.now.mono) {
@@ -65,7 +65,7 @@ impl ReplicaManager {
     #[inline(never)]
     fn send_pending_assignments(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage) {
         self.assignments.send_at = None;
-        // A replica that left meanwhile has nothing to tell.
+        // Skip replicas that have left this broker in the meantime.
         let still =
             |id: &TopicIdPartition| image.partition(*id).is_some_and(|r| r.replicas.contains(&self.node_id));
         self.assignments.pending.retain(|id, _| still(id));
@@ -92,7 +92,7 @@ impl ReplicaManager {
             if topics.last().is_none_or(|t| t.topic_id != id.topic_id) {
                 topics.push(TopicData { topic_id: id.topic_id, partitions: Vec::new() });
             }
-            let topic = topics.last_mut().expect("one was pushed");
+            let topic = topics.last_mut().expect("a topic was pushed above if none matched");
             topic.partitions.push(PartitionData { partition_index: id.partition });
         }
         self.assignments.in_flight = Some(sent);
@@ -107,9 +107,9 @@ impl ReplicaManager {
         self.assignments.send_at = Some(ctx.now.mono + Nanos(backoff.min(MAX_BACKOFF.0)));
     }
 
-    /// The controller answered, or did not.
+    /// Handles the outcome of an AssignReplicasToDirs request.
     pub(super) fn assignments_answered(&mut self, ctx: &mut Ctx<'_>, outcome: CallOutcome) {
-        let sent = self.assignments.in_flight.take().expect("an outcome belongs to the request under way");
+        let sent = self.assignments.in_flight.take().expect("an outcome implies a request in flight");
         let Some(response) = decode(outcome) else { return self.assignments_failed(ctx) };
         self.assignments.failures = 0;
         for (id, dir) in sent {
@@ -118,7 +118,7 @@ impl ReplicaManager {
                 .flat_map(|t| t.partitions.iter().filter(|p| p.partition_index == id.partition))
                 .next();
             let done = answer.is_some_and(|p| {
-                // A replica that the controller does not know, or no longer, is not asked for again.
+                // Do not retry a replica that the controller does not know.
                 matches!(
                     ErrorCode(p.error_code),
                     ErrorCode::NONE

@@ -1,7 +1,7 @@
-//! The fetch of somebody who has everything: it reports a follower's progress and waits, and nothing is read for it.
+//! Fast path for a Fetch at the log end: updates the follower's offset and parks the request without reading.
 //!
-//! Nearly every fetch of a cluster that keeps up is such a one. Whatever is in doubt goes the general way
-//! ([`ReplicaManager::read_set`]), which comes to the same.
+//! In a healthy cluster nearly all fetches take this path. Any other fetch takes the general path
+//! ([`ReplicaManager::read_partitions`]), which gives the same result.
 
 use super::ReplicaManager;
 use super::fetch::FetchOp;
@@ -11,7 +11,7 @@ use crate::metadata::MetadataImage;
 use crate::mutant::Mutants;
 
 impl ReplicaManager {
-    /// Whether reading would give neither records nor an error, and so the request waits.
+    /// Returns true if a read would return neither records nor an error, so the request must wait.
     #[inline(always)]
     pub(super) fn is_caught_up(&self, ctx: &Ctx<'_>, at: SetIx, op: &FetchOp) -> bool {
         let set = self.sets.get(at);
@@ -36,7 +36,7 @@ impl ReplicaManager {
             && set.follower.is_none_or(|follower| leading.follower(follower.id).is_some())
     }
 
-    /// Lets a request wait that [is caught up](ReplicaManager::is_caught_up).
+    /// Parks a request that [is caught up](ReplicaManager::is_caught_up).
     #[inline(always)]
     pub(super) fn wait_caught_up(
         &mut self,

@@ -1,7 +1,6 @@
-//! Following the metadata: replicas that come, go, lead and follow.
+//! Applies metadata changes: creates and deletes replicas, and makes them leaders or followers.
 //!
-//! Follows Kafka's `ReplicaManager.applyDelta`: first what leaves this broker, then what it leads, then what it
-//! follows.
+//! Follows Kafka's `ReplicaManager.applyDelta`: deletions first, then leaders, then followers.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -20,11 +19,11 @@ use crate::metadata::{
     ImageDelta, MetadataImage, NO_LEADER, PartitionRegistration, ResourceType, TopicIdPartition, TopicImage,
 };
 
-/// So many new logs are made in one call. Each takes a few file operations, and a broker whose heartbeat is late is taken
-/// for dead.
+/// Maximum number of logs created per call. Each takes several file operations, and a broker with a late
+/// heartbeat is fenced.
 const NEW_AT_ONCE: usize = 100;
 
-/// A registration that concerns this broker.
+/// A partition with a replica on this broker.
 struct Local<'i> {
     topic: &'i Arc<TopicImage>,
     index: i32,
@@ -32,9 +31,9 @@ struct Local<'i> {
 }
 
 impl ReplicaManager {
-    /// The metadata moved on: `image` is the state after the changes that `delta` names.
+    /// Applies a metadata update. `image` is the state after the changes in `delta`.
     pub fn on_metadata(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, delta: &ImageDelta) {
-        // As Kafka's broker hears no metadata any more when it closes its logs.
+        // Kafka's broker also stops applying metadata before it closes its logs.
         if self.stopping {
             return;
         }
@@ -66,7 +65,7 @@ impl ReplicaManager {
         }
     }
 
-    /// Leaves only so many changes that need a new log. The others have their turn in calls of their own.
+    /// Defers changes beyond the limit on new logs to later calls.
     fn put_off(&mut self, now: Instant, changes: [&mut Vec<Local<'_>>; 2]) {
         let mut room = NEW_AT_ONCE;
         for changes in changes {
@@ -84,13 +83,13 @@ impl ReplicaManager {
         self.put_off_to = (!self.put_off.is_empty()).then_some(now);
     }
 
-    /// Takes the next of the changes that were put off, as the metadata has them by now.
+    /// Applies the next deferred changes, using the current metadata.
     pub(super) fn catch_up_with_changes(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage) {
         let partitions = (0..NEW_AT_ONCE).map_while(|_| self.put_off.pop_first()).collect();
         self.replicas_changed(ctx, image, &ImageDelta { partitions, ..ImageDelta::default() });
     }
 
-    /// The controller has agreed that this broker goes: replicas that are out of the ISR need not follow any more.
+    /// Records that controlled shutdown is in progress, so replicas outside of the ISR stop fetching.
     pub fn begin_controlled_shutdown(&mut self) {
         self.in_controlled_shutdown = true;
     }
@@ -105,7 +104,8 @@ impl ReplicaManager {
         }));
     }
 
-    /// Who is alive decides whose log start DeleteRecords waits for.
+    /// Re-evaluates waiting DeleteRecords requests, since the low watermark depends on which brokers are
+    /// alive.
     fn brokers_settled(&mut self, ctx: &mut Ctx<'_>, _image: &MetadataImage) {
         let waiting: Vec<PartitionIx> =
             self.table.iter().filter(|(_, p)| !p.delete_waiters.is_empty()).map(|(ix, _)| ix).collect();
@@ -165,7 +165,7 @@ impl ReplicaManager {
         self.stop_fetching(ix);
         // A leader has no other copy to compare with, so its gaps stay, as in Kafka.
         self.table.get_mut(ix).log_mut().take_unexplained_gap();
-        // What followers fetched so far belongs to the epoch that ends.
+        // Follower fetches up to now belong to the previous epoch.
         self.notify_changed(ix, false);
         let partition = self.table.get_mut(ix);
         let Some(made) = partition.make_leader(ctx.now.mono, self.node_id, local.registration, ctx.disk)
@@ -175,7 +175,7 @@ impl ReplicaManager {
         self.after_log_change(ix);
         if made.new_epoch {
             let partition = self.table.get(ix);
-            let start_offset = partition.leading.as_ref().expect("it leads").epoch_start_offset;
+            let start_offset = partition.leading.as_ref().expect("the replica was made leader above").epoch_start_offset;
             ctx.out.event(|| Event::BecameLeader {
                 partition: partition.name(),
                 epoch: partition.leader_epoch,
@@ -185,7 +185,7 @@ impl ReplicaManager {
             self.notify_changed(ix, true);
             self.state_led(ix);
         }
-        // The high watermark may move: the ISR may be this broker alone.
+        // The high watermark may advance, for example if this broker is the only ISR member.
         let before = made.isr_before.unwrap_or_else(|| local.registration.isr.to_vec());
         self.isr_committed(ctx, image, ix, &before);
         self.check_low_watermark(ctx, ix);
@@ -236,13 +236,13 @@ impl ReplicaManager {
         registration: &PartitionRegistration,
     ) -> bool {
         let Some(gap) = self.table.get_mut(ix).log_mut().take_unexplained_gap() else { return true };
-        // A replica that can be elected must keep every record that it has.
+        // A replica that can be elected must keep all of its records.
         let is_eligible =
             registration.isr.contains(&self.node_id) || registration.elr.contains(&self.node_id);
         is_eligible || self.truncate(ctx, ix, gap).is_ok()
     }
 
-    /// Takes the log's settings, and those that replication reads, from the configurations in force.
+    /// Applies the topic's current configuration to the log and to replication.
     pub(super) fn configure(&mut self, ctx: &Ctx<'_>, image: &MetadataImage, ix: PartitionIx) {
         let topic = self.table.get(ix).topic.clone();
         let settings = self.topic_settings(ctx.config, image, &topic);
@@ -277,7 +277,7 @@ impl ReplicaManager {
         }
     }
 
-    /// A replica leaves this broker: its log is renamed and removed after `file.delete.delay.ms`.
+    /// Removes a replica from this broker. Its log is renamed, and deleted after `file.delete.delay.ms`.
     fn delete_replica(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, ix: PartitionIx) {
         let partition = self.table.get(ix);
         let id = TopicIdPartition { topic_id: partition.topic_id, partition: partition.index };
@@ -298,7 +298,7 @@ impl ReplicaManager {
     }
 }
 
-/// A topic of the image.
+/// Looks up a topic by id or name.
 pub(super) fn topic_of<'i>(image: &'i MetadataImage, topic: TopicRef<'_>) -> Option<&'i Arc<TopicImage>> {
     match topic {
         TopicRef::Id(id) => image.topics.topic(id),
@@ -306,7 +306,7 @@ pub(super) fn topic_of<'i>(image: &'i MetadataImage, topic: TopicRef<'_>) -> Opt
     }
 }
 
-/// Why a partition that this broker does not have cannot be served here.
+/// Returns the error for a request to a partition without a replica on this broker.
 pub(super) fn not_hosted(image: &MetadataImage, topic: TopicRef<'_>, partition: i32) -> ErrorCode {
     match (topic_of(image, topic), topic) {
         (Some(found), _) if found.partitions.contains_key(&partition) => ErrorCode::NOT_LEADER_OR_FOLLOWER,

@@ -1,11 +1,13 @@
-//! The log cleaner: which compacted log is cleaned next, and how fast.
+//! The log cleaner's scheduling: which compacted log is cleaned next, and at what rate.
 //!
-//! Follows Kafka's `LogCleaner` and `LogCleanerManager`: every `log.cleaner.backoff.ms` it takes the log with the largest
-//! share of dirty bytes among those above `min.cleanable.dirty.ratio` or beyond `max.compaction.lag.ms`, and goes on
-//! until there is none. How far a log was cleaned stands in `cleaner-offset-checkpoint` of its directory.
+//! Follows Kafka's `LogCleaner` and `LogCleanerManager`. Every `log.cleaner.backoff.ms`, the cleaner picks
+//! the log with the highest dirty ratio among those above `min.cleanable.dirty.ratio` or past
+//! `max.compaction.lag.ms`, and repeats until none is left. Each log's progress is stored in the
+//! `cleaner-offset-checkpoint` of its log directory.
 //!
-//! It is one worker, however many `log.cleaner.threads` there are: these only divide the dedupe buffer. A step reads
-//! `log.cleaner.io.buffer.size` bytes; steps are a millisecond apart, or as `log.cleaner.io.max.bytes.per.second` says.
+//! There is a single worker; `log.cleaner.threads` only divides the dedupe buffer. Each step reads
+//! `log.cleaner.io.buffer.size` bytes. Steps are one millisecond apart, or further if
+//! `log.cleaner.io.max.bytes.per.second` requires it.
 
 use wire::Uuid;
 use wire::drive::{Instant, Nanos};
@@ -21,14 +23,13 @@ use crate::metadata::MetadataImage;
 
 const STEP: Nanos = Nanos(1_000_000);
 
-/// The cleaner of a broker.
 #[derive(Clone, Debug, Default)]
 pub(super) struct LogCleaner {
-    /// When it does something; never, while a pass waits for the disk or the cleaner is off.
+    /// Time of the next step. `None` while a pass waits for a sync or the cleaner is disabled.
     pub next: Option<Instant>,
-    /// Whose log is being cleaned.
+    /// The partition being cleaned.
     job: Option<PartitionIx>,
-    /// Logs in which the cleaner met damage, by topic and partition: it leaves them alone.
+    /// Topic ids and partitions of logs that are skipped because the cleaner found corruption.
     uncleanable: SortedSet<([u8; 16], i32)>,
 }
 
@@ -43,7 +44,7 @@ fn backoff(config: &NodeConfig, dynamic: Dynamic<'_>) -> Nanos {
     super::millis(config.node_number(dynamic, "log.cleaner.backoff.ms").max(1))
 }
 
-/// What the settings in force allow a pass.
+/// Returns the limits of a pass under the current configuration.
 fn terms(config: &NodeConfig, dynamic: Dynamic<'_>) -> CleaningTerms {
     let number = |name: &str| u64::try_from(config.node_number(dynamic, name)).unwrap_or(0);
     let dedupe_bytes = number("log.cleaner.dedupe.buffer.size") / number("log.cleaner.threads").max(1);
@@ -52,7 +53,7 @@ fn terms(config: &NodeConfig, dynamic: Dynamic<'_>) -> CleaningTerms {
     CleaningTerms { step_bytes, dedupe_bytes, fill: fill as u64 }
 }
 
-/// How long it takes to read so much.
+/// Returns the delay after a step that read `bytes` bytes.
 fn pace(config: &NodeConfig, dynamic: Dynamic<'_>, bytes: usize) -> Nanos {
     let limit = config.node_millionths(dynamic, "log.cleaner.io.max.bytes.per.second");
     if limit <= 0 || limit == i64::MAX {
@@ -63,7 +64,7 @@ fn pace(config: &NodeConfig, dynamic: Dynamic<'_>, bytes: usize) -> Nanos {
 }
 
 impl ReplicaManager {
-    /// The cleaner's time has come.
+    /// Runs a cleaner step if one is due.
     pub(super) fn clean(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage) {
         let now = ctx.now.mono;
         if self.cleaner.next.is_none_or(|next| next > now) {
@@ -79,7 +80,7 @@ impl ReplicaManager {
         };
     }
 
-    /// A sync of a log has ended: a pass that waited for it goes on.
+    /// Resumes a pass that was waiting for a sync of this log.
     pub(super) fn cleaning_synced(&mut self, ix: PartitionIx, now: Instant) {
         if self.cleaner.job == Some(ix) && self.cleaner.next.is_none() {
             let waits =
@@ -88,7 +89,7 @@ impl ReplicaManager {
         }
     }
 
-    /// A replica is gone, or its log is: so is the pass over it.
+    /// Abandons the pass over a replica that was removed or went offline.
     pub(super) fn cleaning_gone(&mut self, ix: PartitionIx, now: Instant) {
         if self.cleaner.job == Some(ix) {
             self.cleaner.job = None;
@@ -96,7 +97,7 @@ impl ReplicaManager {
         }
     }
 
-    /// Deletes old segments of compacted logs, and begins a pass over the one that needs it most.
+    /// Applies retention to compacted logs, and starts a pass over the dirtiest one.
     fn begin_cleaning(&mut self, ctx: &mut Ctx<'_>, dynamic: Dynamic<'_>) -> Option<PartitionIx> {
         (0..self.dir_count()).for_each(|dir| self.checkpoint_cleaned(ctx, dir));
         let mut filthiest: Option<(PartitionIx, Dirtiness)> = None;
@@ -128,7 +129,7 @@ impl ReplicaManager {
         Some(ix)
     }
 
-    /// One step, and when the next one is.
+    /// Runs one step and returns the time of the next.
     fn cleaning_step(&mut self, ctx: &mut Ctx<'_>, dynamic: Dynamic<'_>, ix: PartitionIx) -> Option<Instant> {
         let now = ctx.now.mono;
         let log = self.table.try_get_mut(ix).and_then(|partition| partition.log.as_mut());
@@ -176,7 +177,8 @@ impl ReplicaManager {
         self.checkpoint_cleaned(ctx, dir);
     }
 
-    /// A disk that fails takes the log directory offline; a log that is damaged is left alone from now on.
+    /// Handles a failed pass. A disk error takes the log directory offline, and corruption marks the log as
+    /// uncleanable.
     fn cleaning_failed(&mut self, ctx: &mut Ctx<'_>, ix: PartitionIx, error: &LogError) {
         if let LogError::Disk { .. } = error {
             return self.log_failed(ctx, ix, error);

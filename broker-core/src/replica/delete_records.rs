@@ -1,5 +1,5 @@
-//! DeleteRecords: the leader's log start goes up at once, the answer waits until that of every live replica has
-//! (KIP-107).
+//! DeleteRecords (KIP-107). The leader raises its log start offset immediately, and responds once all live
+//! replicas have done so.
 
 use alloc::borrow::Cow;
 use alloc::sync::Arc;
@@ -19,10 +19,10 @@ use crate::event::Event;
 use crate::metadata::MetadataImage;
 use crate::net::RequestToken;
 
-/// "Up to the high watermark", as an offset.
+/// Special offset that means the high watermark.
 const HIGH_WATERMARK: i64 = -1;
 
-/// What is answered for one partition.
+/// Status of one partition of a request.
 #[derive(Clone, Debug)]
 struct Part {
     topic: Arc<str>,
@@ -43,7 +43,7 @@ pub(super) struct DelayedDelete {
 }
 
 impl ReplicaManager {
-    /// Deletes records below offsets.
+    /// Handles a DeleteRecords request.
     pub fn handle_delete_records(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -113,14 +113,14 @@ impl ReplicaManager {
             return Err(ErrorCode::OFFSET_OUT_OF_RANGE);
         }
         self.raise_log_start(ctx, ix, offset);
-        part.low_watermark = self.table.get(ix).low_watermark(&self.brokers).expect("it leads");
+        part.low_watermark = self.table.get(ix).low_watermark(&self.brokers).expect("leadership was checked above");
         part.required_offset = offset;
         part.at = Some(ix);
         part.pending = part.low_watermark < offset;
         Ok(())
     }
 
-    /// Raises a replica's log start offset, if it is below.
+    /// Raises a replica's log start offset to `offset`, if it is lower.
     pub(super) fn raise_log_start(&mut self, ctx: &mut Ctx<'_>, ix: PartitionIx, offset: i64) {
         let log = self.table.get_mut(ix).log_mut();
         let from = log.log_start_offset();
@@ -139,7 +139,8 @@ impl ReplicaManager {
         }
     }
 
-    /// A replica's log start moved, or a broker came or went: requests that waited for it may be done.
+    /// Completes requests that wait for the low watermark. Called when a log start offset or the set of live
+    /// brokers changes.
     pub(super) fn check_low_watermark(&mut self, ctx: &mut Ctx<'_>, ix: PartitionIx) {
         let partition = self.table.get(ix);
         if partition.delete_waiters.is_empty() {
@@ -147,7 +148,7 @@ impl ReplicaManager {
         }
         let Some(low_watermark) = partition.low_watermark(&self.brokers) else { return };
         for op in partition.delete_waiters.clone() {
-            let delayed = self.purgatory.deletes.get_mut(op).expect("waiters go with their request");
+            let delayed = self.purgatory.deletes.get_mut(op).expect("a waiter is removed together with its delayed delete");
             for part in delayed.parts.iter_mut().filter(|p| p.pending && p.at == Some(ix)) {
                 if low_watermark >= part.required_offset {
                     (part.pending, part.low_watermark) = (false, low_watermark);
@@ -157,10 +158,10 @@ impl ReplicaManager {
         }
     }
 
-    /// The partition cannot tell any more when it is done.
+    /// Fails all requests that wait for this partition.
     pub(super) fn fail_deletes(&mut self, ctx: &mut Ctx<'_>, ix: PartitionIx, error: ErrorCode) {
         for op in self.table.get(ix).delete_waiters.clone() {
-            let delayed = self.purgatory.deletes.get_mut(op).expect("waiters go with their request");
+            let delayed = self.purgatory.deletes.get_mut(op).expect("a waiter is removed together with its delayed delete");
             for part in delayed.parts.iter_mut().filter(|p| p.pending && p.at == Some(ix)) {
                 (part.pending, part.low_watermark, part.error) = (false, -1, error);
             }
@@ -169,23 +170,23 @@ impl ReplicaManager {
     }
 
     fn delete_progressed(&mut self, ctx: &mut Ctx<'_>, ix: PartitionIx, op: u32) {
-        let delayed = self.purgatory.deletes.get_mut(op).expect("waiters go with their request");
+        let delayed = self.purgatory.deletes.get_mut(op).expect("a waiter is removed together with its delayed delete");
         if !delayed.parts.iter().any(|p| p.pending && p.at == Some(ix)) {
             self.table.get_mut(ix).delete_waiters.retain(|w| *w != op);
         }
         if !delayed.parts.iter().any(|p| p.pending) {
-            let delayed = self.purgatory.deletes.remove(op).expect("it is there");
+            let delayed = self.purgatory.deletes.remove(op).expect("the delayed delete was looked up above");
             self.purgatory.timeouts.remove(&(delayed.deadline, Waiting::DeleteRecords(op)));
             answer(ctx, &delayed);
         }
     }
 
-    /// The time of a waiting request is up.
+    /// Fails the pending partitions of a request that timed out.
     pub(super) fn delete_timed_out(&mut self, ctx: &mut Ctx<'_>, op: u32) {
-        let mut delayed = self.purgatory.deletes.remove(op).expect("its time-out was there");
+        let mut delayed = self.purgatory.deletes.remove(op).expect("a timeout is removed together with its delayed delete");
         for part in delayed.parts.iter_mut().filter(|p| p.pending) {
             part.error = ErrorCode::REQUEST_TIMED_OUT;
-            let ix = part.at.expect("only what was located is pending");
+            let ix = part.at.expect("a pending partition has a local replica");
             self.table.get_mut(ix).delete_waiters.retain(|w| *w != op);
         }
         answer(ctx, &delayed);
@@ -200,7 +201,7 @@ fn answer(ctx: &mut Ctx<'_>, delayed: &DelayedDelete) {
                 .topics
                 .push(DeleteRecordsTopicResult { name: Cow::Borrowed(&part.topic), ..Default::default() });
         }
-        response.topics.last_mut().expect("one was pushed").partitions.push(DeleteRecordsPartitionResult {
+        response.topics.last_mut().expect("a topic was pushed above if none matched").partitions.push(DeleteRecordsPartitionResult {
             partition_index: part.index,
             low_watermark: part.low_watermark,
             error_code: part.error.0,

@@ -1,7 +1,8 @@
-//! Fetch and Produce in the form that nearly all have: read where they lie, and answered without a message in between.
+//! Fast path for the common forms of Fetch and Produce: requests are parsed in place and responses are
+//! written directly, without building message structs.
 //!
-//! Only the form is dealt with here ([`wire::direct`]); what happens is the same for every request. What has another form
-//! is taken by [`ReplicaManager::handle_fetch`] and [`ReplicaManager::handle_produce`].
+//! Only the encoding differs ([`wire::fast_path`]); the handling is the same for all requests. Other forms go
+//! through [`ReplicaManager::handle_fetch`] and [`ReplicaManager::handle_produce`].
 
 use smallvec::SmallVec;
 use wire::direct::{fetch, produce};
@@ -17,7 +18,7 @@ use crate::metadata::MetadataImage;
 use crate::net::RequestToken;
 
 impl ReplicaManager {
-    /// Takes a Fetch request of data from a reader that stands at its body.
+    /// Handles a Fetch request for a data partition. `r` must be positioned at the body.
     pub fn take_fetch(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -48,7 +49,7 @@ impl ReplicaManager {
         Ok(())
     }
 
-    /// Takes a Produce request from a reader that stands at its body.
+    /// Handles a Produce request. `r` must be positioned at the body.
     pub fn take_produce(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -72,8 +73,8 @@ impl ReplicaManager {
         Ok(())
     }
 
-    /// The answer to a Fetch as a frame, if it says nothing but where partitions of one topic stand, and their records.
-    /// These are taken out of `reads`.
+    /// Encodes a fetch response directly if it contains only offsets and records of a single topic. Moves the
+    /// records out of `reads`.
     pub(super) fn fetched_directly(
         &self,
         at: SetIx,
@@ -118,7 +119,7 @@ impl ReplicaManager {
     }
 }
 
-/// The answer to a Produce as a frame, if it says nothing but where the records lie in partitions of one topic.
+/// Encodes a produce response directly if it contains only successful appends to a single topic.
 pub(super) fn produced_directly(terms: &Terms, parts: &[PartitionAnswer]) -> Option<Rope> {
     let topic = &parts.first()?.topic;
     let TopicKey::Id(topic_id) = *topic else { return None };

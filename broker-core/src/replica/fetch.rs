@@ -1,9 +1,9 @@
-//! Serving Fetch: the request, reading, and the follower's progress that a fetch reports.
+//! Fetch handling on the serving broker: reading partitions and tracking follower progress.
 //!
-//! Follows Kafka's `KafkaApis.handleFetchRequest`, `ReplicaManager.readFromLog` and `DelayedFetch`. A response carries
-//! the high watermark from before the fetch itself was taken into account, so a follower learns of an advance one
-//! fetch later. A waiting request of a follower is completed by appends, one of a consumer by advances of the high
-//! watermark; a change of leadership, an error or the end of its time completes both.
+//! Follows Kafka's `KafkaApis.handleFetchRequest`, `ReplicaManager.readFromLog` and `DelayedFetch`. A
+//! response carries the high watermark from before the fetch itself was counted, so a follower sees an
+//! advance one fetch later. A delayed follower fetch is completed by appends, and a delayed consumer fetch by
+//! advances of the high watermark. A leadership change, an error or a timeout completes both.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -26,20 +26,20 @@ use crate::metadata::MetadataImage;
 use crate::mutant::{Mutant, Mutants};
 use crate::net::RequestToken;
 
-/// How far a fetcher may read.
+/// Upper limit of a fetch (Kafka's `FetchIsolation`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub(super) enum Isolation {
-    /// A follower: everything.
+    /// For followers.
     LogEnd,
-    /// A consumer: what is committed.
+    /// For `read_uncommitted` consumers.
     #[default]
     HighWatermark,
-    /// A consumer of committed transactions.
+    /// For `read_committed` consumers.
     LastStableOffset,
 }
 
 impl Isolation {
-    /// Up to where it lets a fetcher read.
+    /// Returns the offset up to which `log` may be read.
     #[inline]
     pub fn end_of(self, log: &Log) -> i64 {
         match self {
@@ -61,14 +61,15 @@ impl Isolation {
     }
 }
 
-/// How a request came. One that was a message takes no shortcut, so that tests can hold both ways together.
+/// The path on which a request was decoded. The general path takes no shortcuts, so that tests can compare
+/// the two.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Way {
     Short,
     General,
 }
 
-/// What becomes of the set of a request once it is answered.
+/// Session type of a request, which determines whether its context outlives the response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FetchKind {
     Sessionless,
@@ -82,19 +83,19 @@ pub(super) struct FetchOp {
     pub token: RequestToken,
     pub kind: FetchKind,
     pub isolation: Isolation,
-    /// Only the leader may answer it.
+    /// True if only the leader may serve the request.
     pub leader_only: bool,
     pub min_bytes: i32,
     pub max_bytes: i32,
     pub deadline: Instant,
 }
 
-/// What reading one partition gave.
+/// Result of reading one partition.
 #[derive(Clone, Debug)]
 pub(super) struct Read {
     pub entry: u32,
     pub error: ErrorCode,
-    /// The metadata does not know the partition: such errors do not hurry an answer.
+    /// True if the partition is not in the metadata. Such errors do not force an immediate response.
     pub unknown: bool,
     pub high_watermark: i64,
     pub last_stable_offset: i64,
@@ -102,19 +103,19 @@ pub(super) struct Read {
     pub diverging: Option<EpochEnd>,
     pub preferred_read_replica: i32,
     pub records: Rope,
-    /// What a reader of committed transactions must know of the records.
+    /// Aborted transactions that overlap the records, for `read_committed` consumers.
     pub aborted: Vec<AbortedTransaction>,
-    /// There is more in a later segment than this read could give.
+    /// True if later segments have more data than this read returned.
     pub behind_a_segment: bool,
-    /// So many bytes were read and are not given, because the follower is throttled.
+    /// Bytes that were read but not returned because the follower is throttled.
     pub withheld: usize,
 }
 
-/// Why a partition could not be read.
+/// Error of reading one partition.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Refusal {
     pub error: ErrorCode,
-    /// The metadata does not know the partition.
+    /// True if the partition is not in the metadata.
     pub unknown: bool,
 }
 
@@ -144,14 +145,14 @@ impl Read {
         }
     }
 
-    /// Tells where the log stands.
+    /// Copies the log's high watermark, last stable offset and log start offset.
     fn tell(&mut self, log: &Log) {
         self.high_watermark = log.high_watermark();
         self.last_stable_offset = log.last_stable_offset();
         self.log_start_offset = log.log_start_offset();
     }
 
-    /// Up to where a fetcher may read, once it was told where the log stands.
+    /// Returns the offset up to which the fetch may read. Call `set_offsets` first.
     fn visible_end(&self, isolation: Isolation, log_end_offset: i64, mutants: Mutants) -> i64 {
         match isolation.with(mutants) {
             Isolation::LogEnd => log_end_offset,
@@ -160,7 +161,7 @@ impl Read {
         }
     }
 
-    /// Gives nothing of what was read.
+    /// Drops the records because the follower is throttled.
     fn withhold(&mut self) {
         self.withheld = core::mem::take(&mut self.records).len();
         self.behind_a_segment = false;
@@ -178,7 +179,7 @@ impl Read {
 }
 
 impl ReplicaManager {
-    /// Answers a Fetch of data, now or when there is enough of it.
+    /// Handles a Fetch request for data partitions. Responds immediately or once enough data is available.
     #[inline(never)]
     pub fn handle_fetch(
         &mut self,
@@ -194,7 +195,7 @@ impl ReplicaManager {
         self.serve_set(ctx, image, token, &head, (at, kind), Way::General);
     }
 
-    /// Finds or makes the set of partitions that a request speaks of. `None`: the request is refused.
+    /// Finds or creates the fetch context of a request. Returns `None` after responding with a session error.
     #[inline(always)]
     pub(super) fn begin_fetch(
         &mut self,
@@ -210,7 +211,7 @@ impl ReplicaManager {
             uses_topic_ids: token.version >= 13,
             follower,
         };
-        // A request that begins anew closes the session that it names.
+        // A full request closes the session whose id it carries.
         if session.is_full()
             && let Some(old) = self.sets.session(head.session_id)
         {
@@ -228,7 +229,7 @@ impl ReplicaManager {
         if self.sets.get(at).parked.is_some()
             && let Some(overtaken) = self.unpark(at)
         {
-            // The session has gone on without the request that waits: its answer would be out of order.
+            // The session has advanced past the parked request, whose response would be out of order.
             let id = self.sets.get(at).session_id;
             refuse(ctx, overtaken.token, ErrorCode::INVALID_FETCH_SESSION_EPOCH, id);
         }
@@ -242,7 +243,7 @@ impl ReplicaManager {
         Some((at, kind))
     }
 
-    /// Reads what the set wants by now, and answers if it is enough.
+    /// Reads the context's partitions, then responds or parks the request.
     #[inline(always)]
     pub(super) fn serve_set(
         &mut self,
@@ -296,7 +297,7 @@ impl ReplicaManager {
             || hurry
             || bytes as i64 >= i64::from(op.min_bytes)
             || (behind && bytes > 0);
-        // What this fetch has set free leaves before its own answer.
+        // Responses that this fetch has unblocked are sent before its own.
         self.complete_ready(ctx, image);
         if answer {
             self.answer_fetch(ctx, image, at, op, reads);
@@ -306,7 +307,7 @@ impl ReplicaManager {
         }
     }
 
-    /// Enters what the request says of its partitions into the set.
+    /// Applies the request's partitions and forgotten topics to the context.
     fn take_wishes(&mut self, image: &MetadataImage, at: SetIx, request: &FetchRequest<'_>) {
         let set = self.sets.get_mut(at);
         let by_id = set.uses_topic_ids;
@@ -338,7 +339,7 @@ impl ReplicaManager {
         }
     }
 
-    /// Where the consumer stands, when that decides from whom it reads.
+    /// Records a consumer's rack if it is used to select a read replica.
     #[inline(always)]
     pub(super) fn take_rack(&mut self, at: SetIx, rack: &str, version: i16) {
         if !self.settings.rack_aware_selector || self.sets.get(at).follower.is_some() || version < 11 {
@@ -361,8 +362,8 @@ impl ReplicaManager {
         self.sets.get_mut(at).forget(topic, partition);
     }
 
-    /// Reads the dirty partitions of a set, in the session's order. A fetch that just came also reports the follower's
-    /// progress; one that has waited did so when it came.
+    /// Reads the dirty partitions of a context in session order. A new request also updates the follower's
+    /// progress; a delayed one did so on arrival.
     pub(super) fn read_set(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -379,7 +380,8 @@ impl ReplicaManager {
                 *read = Read::refused(read.entry, refusal);
             }
             if !read.records.is_empty() {
-                // The first partition with data gives at least one batch, whatever the limits; the others obey them.
+                // The first partition with data returns at least one batch regardless of the limits. Later
+                // ones obey them.
                 min_one = false;
                 limit = limit.saturating_sub(read.records.len() as i32).max(0);
             }
@@ -387,7 +389,7 @@ impl ReplicaManager {
         reads
     }
 
-    #[allow(clippy::too_many_arguments, reason = "one partition's part of a request; all of it is needed")]
+    #[allow(clippy::too_many_arguments, reason = "per-partition state of a request")]
     fn read_entry(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -411,7 +413,7 @@ impl ReplicaManager {
         if let Some(follower) = follower
             && partition.leading.as_ref().is_none_or(|l| l.follower(follower.id).is_none())
         {
-            // Its assignment may not have reached this broker yet: let it try again.
+            // This broker may not have seen the follower's assignment yet, so return a retriable error.
             let told_epoch = wanted.current_leader_epoch >= 0;
             return Err(Refusal::from(if told_epoch {
                 ErrorCode::UNKNOWN_LEADER_EPOCH
@@ -431,7 +433,8 @@ impl ReplicaManager {
         if wanted.last_fetched_epoch >= 0 && !continues {
             read.diverging = divergence(log, &wanted)?;
             if read.diverging.is_some() {
-                // The follower does not have what it asks to continue: it must not count as progress (KAFKA-13141).
+                // The follower's log has diverged, so its fetch offset must not count as progress
+                // (KAFKA-13141).
                 if let Some(follower) = follower
                     && ctx.config.mutants.has(Mutant::DivergingFetchCounts)
                 {
@@ -469,8 +472,9 @@ impl ReplicaManager {
         Ok(())
     }
 
-    /// Which replica a consumer should rather read from than from this leader (KIP-392): with the rack-aware selector,
-    /// of the in-sync replicas of its rack that have the offset the one with most (`RackAwareReplicaSelector`).
+    /// Returns the follower that a consumer should read from instead of this leader (KIP-392).
+    /// `RackAwareReplicaSelector` picks the most caught-up in-sync replica in the consumer's rack that has
+    /// the offset.
     #[inline(never)]
     fn preferred_read_replica(
         &self,
@@ -515,7 +519,8 @@ impl ReplicaManager {
 
     // --- followers
 
-    /// A follower's fetch tells how far it is: it may join the ISR, and the high watermark may move.
+    /// Validates a follower's broker epoch and records its fetch offset, which may expand the ISR and advance
+    /// the high watermark.
     #[inline(never)]
     fn follower_fetched(
         &mut self,
@@ -534,7 +539,7 @@ impl ReplicaManager {
         Ok(())
     }
 
-    /// The same for a follower whose broker epoch is known to be right.
+    /// Records the fetch offset of a follower whose broker epoch has already been validated.
     #[inline(always)]
     pub(super) fn follower_advanced(
         &mut self,
@@ -546,8 +551,8 @@ impl ReplicaManager {
         leader_log_end_offset: i64,
     ) {
         let partition = self.table.get_mut(ix);
-        let leading = partition.leading.as_mut().expect("checked before the read");
-        let state = leading.follower_mut(follower.id).expect("checked before the read");
+        let leading = partition.leading.as_mut().expect("leadership was checked before the read");
+        let state = leading.follower_mut(follower.id).expect("the follower's assignment was checked before the read");
         let moved = state.log_end_offset != wanted.fetch_offset;
         let log_start_moved = state.log_start_offset != wanted.log_start_offset;
         state.fetched(
@@ -568,7 +573,7 @@ impl ReplicaManager {
         }
     }
 
-    /// An event for what a peer was refused.
+    /// Emits `FetchFailed` for a partition.
     #[cold]
     #[inline(never)]
     pub(super) fn fetch_failed(&self, ctx: &mut Ctx<'_>, ix: PartitionIx, error: ErrorCode) {
@@ -607,7 +612,7 @@ fn isolation_of(head: &Head, follower: Option<FollowerId>) -> Isolation {
     }
 }
 
-/// Where the peer's log parts from this one, if it does (KIP-595).
+/// Returns the diverging epoch if the fetcher's log differs from this one (KIP-595).
 #[inline(never)]
 fn divergence(log: &Log, wanted: &Wanted) -> Result<Option<EpochEnd>, ErrorCode> {
     let end = log.end_offset_for_epoch(wanted.last_fetched_epoch);
@@ -620,7 +625,7 @@ fn divergence(log: &Log, wanted: &Wanted) -> Result<Option<EpochEnd>, ErrorCode>
     Ok(diverges.then_some(end))
 }
 
-/// The aborted transactions of which a record may be among those that were read.
+/// Returns the aborted transactions that may overlap `records`.
 #[inline(never)]
 fn aborted_transactions(log: &Log, from: i64, records: &Rope) -> Vec<AbortedTransaction> {
     if !log.has_aborted_transactions(from) {

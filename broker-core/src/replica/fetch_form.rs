@@ -1,5 +1,5 @@
-//! The form of a follower's Fetch requests and of their answers: directly where it is the usual one ([`wire::direct`]), by
-//! way of a message where it is not.
+//! Encodes a follower's Fetch requests and decodes their responses. The common form uses [`wire::fast_path`],
+//! and all others use the message structs.
 
 use alloc::vec::Vec;
 
@@ -13,10 +13,10 @@ use wire::{DecodeError, ErrorCode, Message, Reader, Rope, Uuid};
 use crate::log::EpochEnd;
 use crate::metadata::TopicIdPartition;
 
-/// What brokers of metadata.version 4.3 send to each other.
+/// The Fetch version used between brokers at metadata.version 4.3.
 pub(super) const VERSION: i16 = fetch::VERSION;
 
-/// A request as a frame: what it asks of partitions with their topics, and which the session shall forget.
+/// Encodes a request frame from the partitions to fetch and those to remove from the session.
 pub(super) fn encode(
     correlation_id: i32,
     client_id: &str,
@@ -29,7 +29,7 @@ pub(super) fn encode(
     let direct = || fetch::request(correlation_id, client_id, head, topic, asks.iter().map(|(_, ask)| *ask));
     is_usual.then(direct).flatten().unwrap_or_else(|| {
         encode_request(VERSION, correlation_id, Some(client_id), &message(head, asks, forgotten))
-            .unwrap_or_else(|e| panic!("a Fetch request: {e}"))
+            .unwrap_or_else(|e| panic!("cannot encode a Fetch request: {e}"))
     })
 }
 
@@ -71,32 +71,32 @@ fn message(head: &Head, asks: &[(Uuid, Ask)], forgotten: &[TopicIdPartition]) ->
     }
 }
 
-/// What an answer of any form says.
+/// A decoded fetch response.
 pub(super) struct Answer {
     pub error: ErrorCode,
     pub session_id: i32,
     pub partitions: Vec<Arrived>,
 }
 
-/// What it says of a partition.
+/// One partition of a fetch response.
 pub(super) struct Arrived {
     pub id: TopicIdPartition,
     pub error: ErrorCode,
-    /// Where the leader's log parts from this one.
+    /// Set if the leader's log diverges from this one.
     pub diverging: Option<EpochEnd>,
     pub high_watermark: i64,
     pub log_start_offset: i64,
     pub records: Rope,
 }
 
-/// Reads an answer without its header.
+/// Decodes a response body.
 #[inline(never)]
 pub(super) fn decode(body: &Rope, version: i16) -> Result<Answer, DecodeError> {
     FetchResponse::decode(&mut Reader::new(body), version).map(general)
 }
 
 impl Arrived {
-    /// Takes what an answer of the usual form says of a partition.
+    /// Converts a partition of a fast-path response, moving its records.
     #[inline]
     pub fn usual(topic_id: Uuid, partition: &mut fetch::Partition) -> Arrived {
         Arrived {

@@ -1,4 +1,4 @@
-//! The answer to a Fetch: what it says of each partition, and what the session remembers of it.
+//! Builds fetch responses and records in the session what was sent.
 
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
@@ -18,7 +18,7 @@ use crate::log::TargetCompression;
 use crate::metadata::MetadataImage;
 use crate::net::RequestToken;
 
-/// From this version on, an answer can say everything.
+/// The first version that supports zstd. From here on, responses need no adaptation.
 const FIRST_WITH_ZSTD: i16 = 10;
 
 impl ReplicaManager {
@@ -63,7 +63,7 @@ impl ReplicaManager {
         self.recycle(reads);
     }
 
-    /// Makes a session of a full request, if the cache has room; its id.
+    /// Caches the context of a full request as a session if there is room. Returns the session id.
     #[cold]
     #[inline(never)]
     fn try_session(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, at: SetIx) -> i32 {
@@ -81,13 +81,13 @@ impl ReplicaManager {
         self.sets.get(at).session_id
     }
 
-    /// The peer is about to know what was read; entries with nothing more to tell become clean.
+    /// Records the offsets that are about to be sent, and marks entries with nothing more to report as clean.
     fn told(&mut self, at: SetIx, kind: FetchKind, reads: &[Read]) {
         let set = self.sets.get_mut(at);
         for read in reads {
             let entry = set.entry_mut(read.entry);
             entry.gave = !read.records.is_empty() || read.error.is_error() || read.diverging.is_some();
-            // After an error the partition is told again as soon as the error is gone.
+            // After an error, the partition is included again as soon as the error clears.
             entry.told_high_watermark = if read.error.is_error() { -1 } else { read.high_watermark };
             entry.told_log_start = read.log_start_offset;
             if kind == FetchKind::Incremental
@@ -121,7 +121,7 @@ impl ReplicaManager {
         });
     }
 
-    /// What old versions cannot express.
+    /// Replaces results that older versions cannot represent.
     #[cold]
     #[inline(never)]
     fn adapt_to_version(&self, at: SetIx, read: &mut Read, version: i16) {
@@ -140,7 +140,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Sends a response. If it counts for the leader's quota, what it comes to with nothing in it but what is throttled.
+    /// Sends a response. If it counts towards the leader quota, returns the size of a response with only the
+    /// throttled partitions.
     fn send_response(
         &self,
         ctx: &mut Ctx<'_>,
@@ -158,7 +159,7 @@ impl ReplicaManager {
         self.send_message(ctx, image, (at, session_id), op, reads, counts)
     }
 
-    /// The same for a response of any form.
+    /// General path of `send_response`.
     #[inline(never)]
     fn send_message(
         &self,
@@ -186,8 +187,8 @@ impl ReplicaManager {
         throttled.map(|responses| size_of(op.token.version, responses))
     }
 
-    /// What a response says of partitions. It takes the records out of `reads`, and puts what is listed as throttled into
-    /// `throttled` as well.
+    /// Builds the topics of a response, moving the records out of `reads`. Partitions subject to the leader
+    /// throttle are also copied into `throttled`.
     pub(super) fn topic_responses<'s>(
         &'s self,
         image: &'s MetadataImage,
@@ -271,5 +272,5 @@ fn push_partition<'s>(
         }
         topics.push(new);
     }
-    topics.last_mut().expect("one was pushed").partitions.push(data);
+    topics.last_mut().expect("a topic was pushed above if none matched").partitions.push(data);
 }

@@ -1,13 +1,13 @@
-//! Following leaders: one fetcher for each broker that leads partitions which this one follows.
+//! Replica fetchers: one for each broker that leads partitions which this broker follows.
 //!
-//! Follows Kafka's `AbstractFetcherThread`, `ReplicaFetcherThread`, `RemoteLeaderEndPoint` and `FetchSessionHandler`:
-//! one Fetch at a time, in a fetch session (KIP-227), with leader epochs (KIP-320) and truncation on the diverging
-//! epoch that a response carries (KIP-595). A partition that fails for a while waits `replica.fetch.backoff.ms`; one
-//! that cannot go on before its leadership changes is left alone until then. One that is throttled and not in sync is
-//! left out of the requests while the follower's quota is exceeded (KIP-73).
+//! Follows Kafka's `AbstractFetcherThread`, `ReplicaFetcherThread`, `RemoteLeaderEndPoint` and
+//! `FetchSessionHandler`: one Fetch at a time, in a fetch session (KIP-227), with leader epochs (KIP-320) and
+//! truncation on a diverging epoch in the response (KIP-595). After a transient error a partition backs off
+//! for `replica.fetch.backoff.ms`; after a permanent one it stops until its leadership changes. A throttled,
+//! out-of-sync partition is left out of requests while the follower quota is exceeded (KIP-73).
 //!
-//! A round costs what changed: only partitions whose position moved are named in a request, and only those with news
-//! are named in its answer.
+//! The cost of a round trip is proportional to what changed: a request lists only partitions whose position
+//! moved, and a response only those with updates.
 
 use alloc::vec::Vec;
 use wire::direct::fetch::{self, Head};
@@ -24,11 +24,11 @@ use crate::log::{AppendError, AppendInfo};
 use crate::metadata::{MetadataImage, TopicIdPartition};
 use crate::net::{Call, CallOutcome, ConnClass, Peer};
 
-/// What is kept of a fetcher's request until its answer comes.
+/// Identifies a fetcher's in-flight request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FetchCall {
     pub(super) leader: i32,
-    /// Tells the answers of a fetcher that was stopped from those of its successor.
+    /// Id of the fetcher, which distinguishes responses to a stopped fetcher from those to its successor.
     pub(super) fetcher: u64,
     pub(super) what: Asked,
 }
@@ -36,19 +36,19 @@ pub struct FetchCall {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Asked {
     Records,
-    /// Where the leader's log ends, because this replica's position is outside of it.
+    /// ListOffsets for the leader's log end offset, after this replica's position was out of range.
     LatestOffset {
         partition: TopicIdPartition,
         leader_epoch: i32,
     },
-    /// Where it starts.
+    /// ListOffsets for the leader's log start offset.
     EarliestOffset {
         partition: TopicIdPartition,
         leader_epoch: i32,
     },
 }
 
-/// Where a replica stood when it asked.
+/// A replica's fetch position at the time of the request.
 #[derive(Clone, Copy, Debug)]
 struct Position {
     ix: PartitionIx,
@@ -56,14 +56,14 @@ struct Position {
     offset: i64,
 }
 
-/// What a fetch met.
+/// Failure of a fetch for one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Trouble {
-    /// The position lies outside of the leader's log.
+    /// The fetch offset is outside of the leader's log.
     OutOfRange,
-    /// It may go better next time.
+    /// Transient error; retry after a backoff.
     Retry,
-    /// It would fail again, until the leadership changes.
+    /// Permanent until the leadership changes.
     Failed,
 }
 
@@ -75,7 +75,7 @@ impl ReplicaManager {
         let Some(leader) = self.fetchers.leader_of.remove(&ix) else { return };
         let partition = self.table.get(ix);
         let id = TopicIdPartition { topic_id: partition.topic_id, partition: partition.index };
-        let fetcher = self.fetchers.of_leader(leader).expect("a followed partition has its fetcher");
+        let fetcher = self.fetchers.of_leader(leader).expect("every followed partition has a fetcher");
         let before = fetcher.deadline();
         fetcher.remove(id);
         if fetcher.deadline() != before {
@@ -84,9 +84,10 @@ impl ReplicaManager {
         self.fetchers.wants_to_send(leader);
     }
 
-    /// Begins to follow the partition's leader, from where the own log ends.
+    /// Starts fetching from the partition's leader at the local log end offset.
     ///
-    /// A log without any leader epoch cannot be compared with the leader's: what lies above its high watermark is cut.
+    /// A log without leader epochs cannot be compared with the leader's, so it is first truncated to its high
+    /// watermark.
     pub(super) fn start_fetching(&mut self, ctx: &mut Ctx<'_>, ix: PartitionIx) {
         let partition = self.table.get(ix);
         let log = partition.log();
@@ -119,8 +120,8 @@ impl ReplicaManager {
         self.fetchers.wants_to_send(leader);
     }
 
-    /// Lets the fetcher ask for the quota before it fetches a partition that the topic's list throttles. Those that it
-    /// does not throttle any more leave by themselves.
+    /// Makes the fetcher check the follower quota for this partition if the topic's list includes it.
+    /// Partitions that are no longer listed are dropped at the next check.
     pub(super) fn watch_throttle(&mut self, ix: PartitionIx) {
         let partition = self.table.get(ix);
         if !partition.throttled.follower {
@@ -128,17 +129,17 @@ impl ReplicaManager {
         }
         let Some(leader) = self.fetchers.leader_of.get(&ix) else { return };
         let id = TopicIdPartition { topic_id: partition.topic_id, partition: partition.index };
-        let fetcher = self.fetchers.by_leader.get_mut(leader).expect("a followed partition has its fetcher");
+        let fetcher = self.fetchers.by_leader.get_mut(leader).expect("every followed partition has a fetcher");
         let slot = fetcher.find(id).expect("a followed partition is in its fetcher");
         fetcher.listed.insert(slot);
     }
 
-    /// What a follower appended is durable: its fetcher may go on.
+    /// Resumes a fetcher that was waiting for a follower's append to become durable.
     pub(super) fn follower_flushed(&mut self, ix: PartitionIx) {
         let Some(&leader) = self.fetchers.leader_of.get(&ix) else { return };
         let partition = self.table.get(ix);
         let id = TopicIdPartition { topic_id: partition.topic_id, partition: partition.index };
-        let fetcher = self.fetchers.by_leader.get_mut(&leader).expect("a followed partition has its fetcher");
+        let fetcher = self.fetchers.by_leader.get_mut(&leader).expect("every followed partition has a fetcher");
         let slot = fetcher.find(id).expect("a followed partition is in its fetcher");
         if core::mem::replace(&mut fetcher.get(slot).flushing, false) {
             fetcher.busy -= 1;
@@ -146,7 +147,7 @@ impl ReplicaManager {
         }
     }
 
-    /// Stops all fetchers: this broker shuts down.
+    /// Stops all fetchers for shutdown.
     pub(super) fn stop_fetchers(&mut self, ctx: &mut Ctx<'_>) {
         self.fetchers.leader_of.clear();
         self.fetchers.to_send.clear();
@@ -156,7 +157,7 @@ impl ReplicaManager {
         self.fetchers.update_deadline();
     }
 
-    /// Lets every fetcher that may have something to ask for ask for it; those without partitions end.
+    /// Sends a request from each fetcher that is ready, and removes fetchers without partitions.
     #[inline]
     pub(super) fn send_fetches(&mut self, ctx: &mut Ctx<'_>) {
         while let Some(leader) = self.fetchers.to_send.pop() {
@@ -164,11 +165,11 @@ impl ReplicaManager {
         }
     }
 
-    /// Takes the throttled partitions that are not in sync out of the requests, or back, as the quota is.
+    /// Pauses or resumes throttled out-of-sync partitions, according to the follower quota.
     #[cold]
     #[inline(never)]
     fn throttle(&mut self, now: Instant, leader: i32) {
-        let fetcher = self.fetchers.by_leader.get_mut(&leader).expect("the caller found it");
+        let fetcher = self.fetchers.by_leader.get_mut(&leader).expect("the caller looked up the fetcher");
         let exceeded = self.quotas.follower.exceeded(now);
         for slot in fetcher.listed.iter().copied().collect::<Vec<_>>() {
             let followed = fetcher.get(slot);
@@ -198,7 +199,7 @@ impl ReplicaManager {
         }
         if !fetcher.listed.is_empty() {
             self.throttle(ctx.now.mono, leader);
-            fetcher = self.fetchers.by_leader.get_mut(&leader).expect("it is there");
+            fetcher = self.fetchers.by_leader.get_mut(&leader).expect("the fetcher was looked up above");
         }
         let head = Head {
             replica_id: self.node_id,
@@ -213,7 +214,7 @@ impl ReplicaManager {
         let forgotten = fetcher.name_partitions(&self.table, self.settings.fetch_max_bytes);
         let waited = fetcher.look_again.take().is_some();
         if fetcher.in_session.is_empty() && forgotten.is_empty() {
-            // Nothing else will tell when the quota allows something again.
+            // No response will trigger another quota check, so set a timer.
             let throttled = |f: &Followed| f.state == State::Throttled;
             let waits = !fetcher.listed.is_empty() && fetcher.followed.iter().any(|(_, f)| throttled(f));
             fetcher.look_again = waits.then(|| ctx.now.mono + self.settings.fetch_backoff);
@@ -234,7 +235,7 @@ impl ReplicaManager {
         }
     }
 
-    /// A fetcher's request was answered, or failed.
+    /// Handles the outcome of a fetcher's request.
     pub fn handle_fetch_outcome(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -261,8 +262,8 @@ impl ReplicaManager {
         call: &FetchCall,
         outcome: CallOutcome,
     ) {
-        let fetcher = self.fetchers.of_call(call).expect("the caller found it");
-        assert!(core::mem::replace(&mut fetcher.in_flight, false), "one fetch of a fetcher at a time");
+        let fetcher = self.fetchers.of_call(call).expect("the caller looked up the fetcher");
+        assert!(core::mem::replace(&mut fetcher.in_flight, false), "got a fetch response without a fetch in flight");
         let mut usual = fetch::Response::default();
         let usual = match &outcome {
             CallOutcome::Answered { body, version: fetch::VERSION } => usual.read(&mut Reader::new(body)),
@@ -288,7 +289,7 @@ impl ReplicaManager {
         outcome: &CallOutcome,
     ) {
         let retry_at = ctx.now.mono + self.settings.fetch_backoff;
-        let fetcher = self.fetchers.of_call(call).expect("the caller found it");
+        let fetcher = self.fetchers.of_call(call).expect("the caller looked up the fetcher");
         let answer = match outcome {
             CallOutcome::Answered { body, version } => fetch_form::decode(body, *version).ok(),
             CallOutcome::TimedOut | CallOutcome::Disconnected(_) => None,
@@ -319,7 +320,7 @@ impl ReplicaManager {
         arrived: &Arrived,
     ) {
         let id = arrived.id;
-        // A log directory that failed meanwhile may have ended the fetcher or what it followed.
+        // A log directory failure in the meantime may have removed the fetcher or the partition.
         let Some(fetcher) = self.fetchers.of_call(call) else { return };
         let Some(slot) = fetcher.find(id) else { return };
         let followed = fetcher.get(slot);
@@ -337,13 +338,14 @@ impl ReplicaManager {
                 self.fetch_failed(ctx, ix, error);
                 Err(match error {
                     ErrorCode::OFFSET_OUT_OF_RANGE => Trouble::OutOfRange,
-                    // The leader is ahead of this broker's metadata, which will tell the new epoch.
+                    // The leader has a newer epoch, which a metadata update will deliver.
                     ErrorCode::FENCED_LEADER_EPOCH => Trouble::Failed,
                     _ => Trouble::Retry,
                 })
             }
         };
-        // What waited for these records was answered meanwhile, and may have found that a log directory cannot be read.
+        // Requests waiting for these records were completed above, and their reads may have taken a log
+        // directory offline.
         let Some(fetcher) = self.fetchers.of_call(call) else { return };
         let Some(followed) = fetcher.followed.get_mut(slot).filter(|followed| followed.id == id) else {
             return;
@@ -369,14 +371,14 @@ impl ReplicaManager {
         }
     }
 
-    /// Takes the log's new end as the position.
+    /// Moves the fetch position to the new log end offset.
     pub(super) fn position_moved(&mut self, call: &FetchCall, slot: u32) {
         let Some(fetcher) = self.fetchers.of_call(call) else { return };
         let partition = self.table.get(fetcher.get(slot).at);
         fetcher.follow_end(slot, partition);
     }
 
-    /// Appends what the leader sent, then takes over its high watermark and log start offset.
+    /// Appends the fetched records, then adopts the leader's high watermark and log start offset.
     #[inline(always)]
     fn append_fetched(
         &mut self,
@@ -386,7 +388,7 @@ impl ReplicaManager {
         Position { ix, epoch, offset }: Position,
         data: &Arrived,
     ) -> Result<(), Trouble> {
-        assert_eq!(offset, self.table.get(ix).log().log_end_offset(), "the position is the log's end");
+        assert_eq!(offset, self.table.get(ix).log().log_end_offset(), "the fetch offset must equal the log end offset");
         let records = Some(&data.records).filter(|r| !r.is_empty());
         if let Some(records) = records {
             let info = self.append_as_follower(ctx, ix, records, epoch)?;
@@ -422,7 +424,7 @@ impl ReplicaManager {
         let log = self.table.get(ix).log();
         if data.log_start_offset > log.log_start_offset() && data.log_start_offset <= log.high_watermark() {
             self.raise_log_start(ctx, ix, data.log_start_offset);
-            // The leader learns it from the next request: a DeleteRecords may wait for it.
+            // Report it in the next request, since a DeleteRecords on the leader may be waiting for it.
             if let Some(fetcher) = self.fetchers.of_call(call) {
                 fetcher.mark(slot);
             }
@@ -447,7 +449,7 @@ impl ReplicaManager {
         }
     }
 
-    /// The log did not take what the leader sent.
+    /// Handles an error from appending the leader's records.
     #[cold]
     #[inline(never)]
     fn follower_refused(
@@ -463,7 +465,8 @@ impl ReplicaManager {
             && log.log_end_offset() == log.log_start_offset()
             && first_offset < log.log_end_offset()
         {
-            // The leader's log start lies within a batch: an empty log begins with the whole of it.
+            // The leader's log start offset is inside a batch, so restart the empty log at that batch's base
+            // offset.
             result = match log.truncate_fully_and_start_at(ctx.now, ctx.disk, first_offset) {
                 Ok(()) => log.append_as_follower(ctx.now, ctx.disk, ctx.codecs, records, epoch),
                 Err(error) => {
@@ -473,7 +476,7 @@ impl ReplicaManager {
             };
         }
         if result.is_err() {
-            // The log may have begun anew, or another segment, before it refused.
+            // The log may have been restarted or rolled before the error.
             self.after_log_change(ix);
         }
         result.map_err(|error| match error {
@@ -486,7 +489,7 @@ impl ReplicaManager {
             | AppendError::InvalidRecord { .. }
             | AppendError::InvalidTimestamp { .. }
             | AppendError::UnsupportedCompression { .. } => {
-                // It may be whole the next time.
+                // The next fetch may return intact data.
                 self.fetch_failed(ctx, ix, ErrorCode::CORRUPT_MESSAGE);
                 Trouble::Retry
             }
@@ -510,7 +513,7 @@ impl ReplicaManager {
         })
     }
 
-    /// Delayed partitions whose time has come take part again.
+    /// Resumes partitions whose backoff has elapsed.
     pub(super) fn resume_delayed(&mut self, now: Instant) {
         if self.fetchers.deadline().is_none_or(|at| at > now) {
             return;

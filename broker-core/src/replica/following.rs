@@ -1,4 +1,4 @@
-//! What is known of the partitions that this broker follows: their positions, and the session with each leader
+//! State of the replica fetchers: each followed partition's position, and the fetch session with each leader
 //! (`PartitionFetchState`, `FetchSessionHandler`).
 
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -18,19 +18,19 @@ use crate::log::Log;
 use crate::metadata::TopicIdPartition;
 use crate::mutant::Mutant;
 
-/// Whether a partition takes part in the next request.
+/// Determines whether a partition is included in the next request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum State {
     Fetching,
-    /// After an error, until then.
+    /// Backing off after an error until the given time.
     Delayed(Instant),
-    /// Its position is out of range; the leader is asked for a better one.
+    /// The fetch offset is out of range, and a ListOffsets request is in flight.
     Resetting,
-    /// Until the quota allows.
+    /// Paused while the follower quota is exceeded.
     Throttled,
 }
 
-/// One partition that a fetcher follows.
+/// Fetch state of one followed partition.
 #[derive(Clone, Debug)]
 pub(super) struct Followed {
     pub at: PartitionIx,
@@ -38,26 +38,26 @@ pub(super) struct Followed {
     pub leader_epoch: i32,
     pub fetch_offset: i64,
     pub last_fetched_epoch: Option<i32>,
-    /// How far it was behind the leader's high watermark when it last appended something; absent before the first
-    /// answer.
+    /// Distance to the leader's high watermark at the last append; `None` before the first response.
     pub lag: Option<i64>,
     pub state: State,
-    /// Position and epoch that the leader was last told: an answer counts only while they hold.
+    /// Fetch offset and leader epoch last sent to the leader. A response is used only if they are still
+    /// current.
     pub requested: Option<(i64, i32)>,
-    /// To be named in the next request.
+    /// True if the partition must be listed in the next request.
     pub changed: bool,
-    /// The fetcher stands still until what was appended is flushed.
+    /// True while the fetcher is blocked on a flush of this partition.
     pub flushing: bool,
 }
 
 impl Followed {
-    /// In sync as a follower sees it.
+    /// Returns true if the follower considers itself in sync.
     pub fn is_in_sync(&self) -> bool {
         self.lag == Some(0)
     }
 }
 
-/// The follower of one leader.
+/// Fetches all followed partitions from one leader.
 #[derive(Clone, Debug)]
 pub(super) struct Fetcher {
     pub number: u64,
@@ -67,19 +67,19 @@ pub(super) struct Fetcher {
     pub index: LookupMap<TopicIdPartition, u32>,
     pub len: usize,
     pub changed: Vec<u32>,
-    /// What the request that is being made asks, and what its topic is.
+    /// Topic ids and partitions of the request being built.
     pub asks: Vec<(Uuid, Ask)>,
-    /// What the leader's session holds.
+    /// Partitions in the leader's session.
     pub in_session: LookupSet<TopicIdPartition>,
-    /// In the session, and perhaps no longer to be there.
+    /// Partitions in the session that may need to be removed from it.
     pub leaving: Vec<TopicIdPartition>,
     pub delayed: BTreeSet<(Instant, u32)>,
-    /// Partitions that the topic's list throttles, and perhaps some that it throttled.
+    /// Partitions in the topic's follower throttle list. May include some that were removed from the list.
     pub listed: BTreeSet<u32>,
-    /// When to look again whether the quota allows something, while nothing else is fetched.
+    /// Time of the next quota check while no other partition is being fetched.
     pub look_again: Option<Instant>,
     pub in_flight: bool,
-    /// ListOffsets requests and flushes under way; Kafka's fetcher does nothing else meanwhile.
+    /// Number of pending ListOffsets requests and flushes. Kafka's fetcher blocks on these too.
     pub busy: u32,
 }
 
@@ -104,14 +104,14 @@ impl Fetcher {
         }
     }
 
-    /// When one of its delayed or throttled partitions may try again.
+    /// Returns the earliest time at which a delayed or throttled partition can be retried.
     pub fn deadline(&self) -> Option<Instant> {
         self.delayed.first().map(|(at, _)| *at).into_iter().chain(self.look_again).min()
     }
 
     #[inline]
     pub fn get(&mut self, slot: u32) -> &mut Followed {
-        self.followed.get_mut(slot).expect("a followed partition")
+        self.followed.get_mut(slot).expect("the slot holds a followed partition")
     }
 
     #[inline]
@@ -135,7 +135,7 @@ impl Fetcher {
         self.mark(slot);
     }
 
-    /// Stops following a partition; the leader's session hears of it with the next request.
+    /// Stops following a partition. The next request removes it from the leader's session.
     pub fn remove(&mut self, id: TopicIdPartition) {
         let Some(slot) = self.index.remove(&id) else { return };
         let gone = self.followed.remove(slot).expect("indexed partitions are followed");
@@ -159,7 +159,7 @@ impl Fetcher {
         }
     }
 
-    /// Takes a partition out of the requests for a while.
+    /// Excludes a partition from requests until `until`.
     fn delay(&mut self, slot: u32, until: Instant) {
         let followed = self.get(slot);
         if let State::Delayed(_) = followed.state {
@@ -178,7 +178,7 @@ impl Fetcher {
         fetching.into_iter().for_each(|slot| self.delay(slot, until));
     }
 
-    /// Takes a partition out of the requests until the quota allows.
+    /// Excludes a partition from requests while the quota is exceeded.
     pub fn hold_back(&mut self, slot: u32) {
         let followed = self.get(slot);
         (followed.state, followed.requested) = (State::Throttled, None);
@@ -186,22 +186,22 @@ impl Fetcher {
         self.leave_session(id);
     }
 
-    /// Back into the requests.
+    /// Includes a partition in requests again.
     pub fn resume(&mut self, slot: u32) {
         self.get(slot).state = State::Fetching;
         self.mark(slot);
     }
 
-    /// Takes the end of a partition's log as its position.
+    /// Moves a partition's fetch position to its log end offset.
     #[inline(always)]
     pub fn follow_end(&mut self, slot: u32, partition: &Partition) {
-        let followed = self.followed.get_mut(slot).expect("a followed partition");
+        let followed = self.followed.get_mut(slot).expect("the slot holds a followed partition");
         // Records in a log without `partition.metadata` would be in a stray log after a crash.
         let lacks_topic_id = partition.creating && partition.log().log_end_offset() > 0;
         if (partition.flush_barrier.is_some() || lacks_topic_id)
             && !core::mem::replace(&mut followed.flushing, true)
         {
-            // The leader counts what is fetched next as proof of what came before it.
+            // The leader treats the next fetch offset as proof that all earlier records are stored.
             self.busy += 1;
         }
         let log = partition.log();
@@ -212,8 +212,8 @@ impl Fetcher {
         }
     }
 
-    /// Forgets the session; the next request names everything. If the leader may still have the session, its id goes
-    /// along, which closes it.
+    /// Resets the session, so that the next request is a full one. If the leader may still have the session,
+    /// that request carries its id in order to close it.
     pub fn begin_anew(&mut self, leader_may_have_it: bool) {
         if !leader_may_have_it {
             self.session_id = INVALID_SESSION_ID;
@@ -226,7 +226,8 @@ impl Fetcher {
         fetching.into_iter().for_each(|slot| self.mark(slot));
     }
 
-    /// What the answer says of the session, and which partitions it names: whether these may be looked at.
+    /// Updates the session from a response's error, session id and partitions. Returns true if the partitions
+    /// may be processed.
     pub fn session_answered(
         &mut self,
         error: ErrorCode,
@@ -255,7 +256,8 @@ impl Fetcher {
         true
     }
 
-    /// Puts into `asks` what the leader's session does not know yet, and returns who is to leave it.
+    /// Fills `request_partitions` with the changes since the last request. Returns the partitions to remove
+    /// from the session.
     pub fn name_partitions(&mut self, table: &Table, max_bytes: i32) -> Vec<TopicIdPartition> {
         let full = self.session_epoch == 0;
         self.asks.clear();
@@ -300,7 +302,7 @@ impl Fetcher {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Fetchers {
     pub by_leader: SortedMap<i32, Fetcher>,
-    /// Which fetcher a partition is in.
+    /// Leader id of the fetcher that has each partition.
     pub leader_of: BTreeMap<PartitionIx, i32>,
     pub made: u64,
     /// Leaders whose fetcher may have something to send.
@@ -318,7 +320,8 @@ impl Fetchers {
         self.deadline
     }
 
-    /// Must be called after a change of a fetcher's `delayed` or `look_again`, and after the removal of a fetcher.
+    /// Must be called after a change of a fetcher's `delayed` or `quota_check_at`, and after the removal of a
+    /// fetcher.
     #[cold]
     pub fn update_deadline(&mut self) {
         self.deadline = self.earliest_deadline();
@@ -328,7 +331,7 @@ impl Fetchers {
         self.by_leader.values().filter_map(Fetcher::deadline).min()
     }
 
-    /// Takes a partition of the call's fetcher out of the requests for a while.
+    /// Excludes a partition of the call's fetcher from requests until `until`.
     pub fn delay(&mut self, call: &FetchCall, slot: u32, until: Instant) {
         let Some(fetcher) = self.of_call(call) else { return };
         fetcher.delay(slot, until);
@@ -337,7 +340,7 @@ impl Fetchers {
     }
 
     pub fn check_invariants(&self) {
-        assert_eq!(self.deadline, self.earliest_deadline(), "the cached deadline is that of the fetchers");
+        assert_eq!(self.deadline, self.earliest_deadline(), "the cached deadline must match the fetchers' earliest deadline");
     }
 
     #[inline(always)]
@@ -361,7 +364,7 @@ impl Fetchers {
     }
 }
 
-/// By which the leader tells whether its log and this one part.
+/// Returns the epoch that the leader uses to detect divergence.
 pub(super) fn last_fetched_epoch(log: &Log) -> Option<i32> {
     let by_epoch = !log.config().mutants.has(Mutant::TruncateToHighWatermark);
     log.latest_epoch().filter(|_| by_epoch)

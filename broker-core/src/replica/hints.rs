@@ -1,4 +1,4 @@
-//! Where a client should go instead: the current leader in refusals (KIP-951).
+//! Current-leader hints in error responses, which redirect clients (KIP-951).
 
 use alloc::vec::Vec;
 
@@ -6,7 +6,7 @@ use super::ReplicaManager;
 use super::session::TopicRef;
 use crate::metadata::MetadataImage;
 
-/// Where a broker listens.
+/// A broker's endpoint.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct NodeAddress<'a> {
     pub host: &'a str,
@@ -14,7 +14,7 @@ pub(super) struct NodeAddress<'a> {
     pub rack: Option<&'a str>,
 }
 
-/// The leader of a partition, as far as this broker knows.
+/// The current leader of a partition, as known to this broker.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct LeaderHint<'a> {
     /// -1 for none.
@@ -24,7 +24,7 @@ pub(super) struct LeaderHint<'a> {
 }
 
 impl<'a> LeaderHint<'a> {
-    /// Keeps one hint for each leader, ascending.
+    /// Inserts a hint, keeping the list sorted and unique by leader id.
     pub(super) fn add(hints: &mut Vec<LeaderHint<'a>>, hint: LeaderHint<'a>) {
         if let Err(at) = hints.binary_search_by_key(&hint.leader, |h| h.leader) {
             hints.insert(at, hint);
@@ -33,7 +33,7 @@ impl<'a> LeaderHint<'a> {
 }
 
 impl ReplicaManager {
-    /// The replica knows best who leads; without a replica the metadata does.
+    /// Returns the leader known to the local replica, or else the one in the metadata.
     pub(super) fn leader_hint<'i>(
         &self,
         image: &'i MetadataImage,

@@ -1,9 +1,8 @@
-//! What a leader knows of its followers, and the two rules that follow from it: who is in sync, and how far the high
-//! watermark may go.
+//! A leader's follower state, and the rules for ISR membership and the high watermark.
 //!
-//! Pure functions over small values, so that every rule can be read and tested without a log or a network. They follow
-//! Kafka's `Replica` and `Partition` (KIP-497 for the maximal ISR, KIP-903 for broker epochs, KAFKA-15583 for the high
-//! watermark that stands still below `min.insync.replicas`).
+//! These are pure functions over small values, so each rule can be read and tested without a log or a
+//! network. They follow Kafka's `Replica` and `Partition` (KIP-497 for the maximal ISR, KIP-903 for broker
+//! epochs, KAFKA-15583 for not advancing the high watermark below `min.insync.replicas`).
 
 use alloc::vec::Vec;
 use smallvec::SmallVec;
@@ -11,33 +10,32 @@ use wire::drive::{Instant, Nanos};
 
 use crate::mutant::{Mutant, Mutants};
 
-/// Broker ids in ascending order; few, so they lie in place.
+/// A short list of broker ids, stored inline.
 pub type BrokerIds = SmallVec<[i32; 6]>;
 
-/// The offset of a follower that has not fetched in this leadership.
+/// Offset of a follower that has not fetched from this leader yet.
 pub const UNKNOWN_OFFSET: i64 = -1;
 
-/// What a leader knows of one follower.
+/// The leader's state for one follower (Kafka's `Replica`).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Follower {
     /// The follower's broker id.
     pub id: i32,
-    /// The offset of its last fetch, hence the end of its log; [`UNKNOWN_OFFSET`] before the first fetch.
+    /// Offset of the last fetch, which is the follower's log end offset; [`UNKNOWN_OFFSET`] before the first
+    /// fetch.
     pub log_end_offset: i64,
-    /// The first offset of its log; [`UNKNOWN_OFFSET`] before the first fetch.
+    /// [`UNKNOWN_OFFSET`] before the first fetch.
     pub log_start_offset: i64,
     /// The leader's log end offset at the last fetch.
     pub last_fetch_leader_log_end_offset: i64,
-    /// When it last fetched.
     pub last_fetch_at: Option<Instant>,
-    /// The latest moment at which it is known to have had all that the leader had.
+    /// Latest time at which the follower is known to have had all of the leader's records.
     pub last_caught_up_at: Option<Instant>,
-    /// The broker epoch of its last fetch (-1: it did not say), absent before the first one.
+    /// Broker epoch in the last fetch, or -1 if it had none. `None` before the first fetch.
     pub broker_epoch: Option<i64>,
 }
 
 impl Follower {
-    /// A follower of which nothing is known.
     pub fn new(id: i32) -> Follower {
         Follower {
             id,
@@ -50,9 +48,11 @@ impl Follower {
         }
     }
 
-    /// A new leader epoch begins: a leader that is new forgets the follower's position, one that is elected again keeps it.
+    /// Resets the state for a new leader epoch. A new leader forgets the follower's position; a re-elected
+    /// one keeps it.
     pub fn reset(&mut self, now: Instant, leader_log_end_offset: i64, new_leader: bool, in_isr: bool) {
-        // Who is in the ISR gets the full lag time to fetch; who is not must not hold the high watermark back.
+        // An ISR member gets the full lag time to fetch. Other followers must not hold back the high
+        // watermark.
         let since = in_isr.then_some(now);
         if new_leader {
             *self = Follower {
@@ -67,10 +67,10 @@ impl Follower {
         }
     }
 
-    /// It fetched from `offset` at `at`, when the leader's log ended at `leader_log_end_offset`.
+    /// Records a fetch from `offset` at time `at`, when the leader's log ended at `leader_log_end_offset`.
     ///
-    /// A follower that always trails a busy leader by one round trip counts as caught up: what it asks for now is
-    /// what the leader had at its previous fetch, so it was caught up then.
+    /// A follower that always trails a busy leader by one round trip counts as caught up: if it now fetches
+    /// from the leader's log end offset at its previous fetch, it was caught up as of that fetch.
     pub fn fetched(
         &mut self,
         offset: i64,
@@ -92,39 +92,38 @@ impl Follower {
         self.broker_epoch = Some(broker_epoch);
     }
 
-    /// Whether it has everything, or had everything at some moment within `max_lag`.
+    /// Returns true if the follower is at the leader's log end offset, or was caught up within `max_lag`.
     pub fn is_caught_up(&self, leader_log_end_offset: i64, now: Instant, max_lag: Nanos) -> bool {
         self.log_end_offset == leader_log_end_offset
             || self.last_caught_up_at.is_some_and(|at| now.since(at) <= max_lag)
     }
 }
 
-/// A change of the ISR that the controller was asked for and has not yet answered.
+/// An ISR change that has been proposed to the controller but not yet resolved.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PendingIsr {
-    /// A follower shall join.
+    /// Add this follower.
     Expand(i32),
-    /// These followers shall leave.
+    /// Remove these followers.
     Shrink(BrokerIds),
 }
 
-/// The committed ISR and at most one change of it under way.
+/// The committed ISR and at most one pending change.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct IsrState {
     /// As committed by the controller, in the controller's order.
     pub committed: BrokerIds,
-    /// The change that was proposed.
     pub pending: Option<PendingIsr>,
 }
 
 impl IsrState {
-    /// A committed ISR.
     pub fn committed(isr: &[i32]) -> IsrState {
         IsrState { committed: isr.iter().copied().collect(), pending: None }
     }
 
-    /// Whether the follower must have a record before it counts as committed: the larger of the committed and the
-    /// proposed ISR, since the leader cannot know which of the two is in force.
+    /// Returns true if the broker is in the maximal ISR, the union of the committed and the proposed ISR. A
+    /// record is committed only when all of them have it, since the leader cannot know which ISR is in
+    /// effect.
     pub fn maximal_contains(&self, id: i32) -> bool {
         self.committed.contains(&id)
             || matches!(self.pending, Some(PendingIsr::Expand(joining)) if joining == id)
@@ -135,7 +134,7 @@ impl IsrState {
         self.committed.len() + usize::from(matches!(self.pending, Some(PendingIsr::Expand(_))))
     }
 
-    /// The members that a proposal would leave, ascending.
+    /// Returns the ISR with the pending change applied, sorted.
     pub fn proposed(&self) -> BrokerIds {
         let mut ids = self.committed.clone();
         match &self.pending {
@@ -148,16 +147,13 @@ impl IsrState {
     }
 }
 
-/// What the metadata says of a broker, as far as the ISR is concerned.
+/// The parts of a broker's registration that affect ISR eligibility.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BrokerStanding {
-    /// Its id.
     pub id: i32,
-    /// Its epoch: the offset of its registration.
+    /// Broker epoch, which is the offset of its registration record.
     pub epoch: i64,
-    /// Whether the controller has fenced it.
     pub fenced: bool,
-    /// Whether it is about to go.
     pub in_controlled_shutdown: bool,
 }
 
@@ -167,7 +163,7 @@ pub struct Brokers(pub Vec<BrokerStanding>);
 
 impl Brokers {
     fn find(&self, id: i32) -> Option<&BrokerStanding> {
-        // Ids are usually consecutive, and every fetch of a follower asks.
+        // Ids are usually consecutive, and this runs for every follower fetch.
         let guess = self.0.get(id.wrapping_sub(self.0.first()?.id) as usize);
         if guess.is_some_and(|broker| broker.id == id) {
             return guess;
@@ -185,7 +181,8 @@ impl Brokers {
         self.alive_epoch(id).is_some()
     }
 
-    /// Whether the follower may join the ISR: alive, not about to go, and the very incarnation that fetched.
+    /// Returns true if the follower's broker is unfenced, is not in controlled shutdown, and is the same
+    /// incarnation that fetched.
     #[inline(never)]
     pub fn isr_eligible(&self, follower: &Follower) -> bool {
         let Some(broker) = self.find(follower.id) else { return false };
@@ -200,27 +197,23 @@ impl Brokers {
     }
 }
 
-/// A leader's view of one partition: everything that its two rules look at.
+/// Inputs of the ISR and high watermark rules for one partition.
 #[derive(Clone, Copy, Debug)]
 pub struct LeaderView<'a> {
-    /// The end of the leader's log.
     pub log_end_offset: i64,
     /// The other replicas.
     pub followers: &'a [Follower],
-    /// The ISR.
     pub isr: &'a IsrState,
     /// `min.insync.replicas` of the topic, as configured.
     pub min_insync_replicas: i32,
     /// `replica.lag.time.max.ms`.
     pub max_lag: Nanos,
-    /// The cluster.
     pub brokers: &'a Brokers,
-    /// Bugs that are switched on.
     pub mutants: Mutants,
 }
 
 impl LeaderView<'_> {
-    /// `min.insync.replicas`, but no more than there are replicas: a higher setting is no bar.
+    /// Returns `min.insync.replicas`, capped at the replication factor.
     pub fn effective_min_isr(&self) -> usize {
         (self.min_insync_replicas.max(0) as usize).min(self.followers.len() + 1)
     }
@@ -230,11 +223,11 @@ impl LeaderView<'_> {
         self.isr.committed.len() < self.effective_min_isr() && !self.mutants.has(Mutant::MinIsrIgnored)
     }
 
-    /// How far the high watermark may go, if it may move at all.
+    /// Returns the offset to which the high watermark may advance, or `None` if it must not move.
     ///
-    /// The smallest log end offset among the leader, the maximal ISR, and the followers that are caught up and could
-    /// join: without the last, a lone leader's high watermark would run away from a follower that is about to return.
-    /// Below `min.insync.replicas` nothing is committed.
+    /// This is the smallest log end offset among the leader, the maximal ISR, and caught-up followers that
+    /// are eligible to join. Without the latter, a lone leader's high watermark would outrun a follower that
+    /// is about to rejoin. Nothing is committed while the ISR is below `min.insync.replicas`.
     #[inline(always)]
     pub fn high_watermark(&self, now: Instant) -> Option<i64> {
         if self.is_under_min_isr() {
@@ -259,7 +252,7 @@ impl LeaderView<'_> {
         Some(lowest)
     }
 
-    /// Whether a follower must have a record before it counts as committed.
+    /// Returns true if a record is committed only once this follower has it.
     fn must_have(&self, id: i32) -> bool {
         if self.mutants.has(Mutant::ShrinkBeforeCommitted) {
             return self.isr.proposed().contains(&id);
@@ -267,7 +260,7 @@ impl LeaderView<'_> {
         self.isr.maximal_contains(id)
     }
 
-    /// What more than half of all replicas have, in sync or not.
+    /// Returns the highest offset that a majority of all replicas has reached, in sync or not.
     #[cold]
     #[inline(never)]
     fn of_majority(&self) -> i64 {
@@ -277,7 +270,7 @@ impl LeaderView<'_> {
         ends[ends.len() / 2]
     }
 
-    /// Members of the ISR that no longer keep up; none while a change is under way.
+    /// Returns the ISR members that lag too far behind, or none while a change is pending.
     pub fn out_of_sync(&self, leader: i32, now: Instant) -> BrokerIds {
         if self.isr.pending.is_some() {
             return BrokerIds::new();
@@ -293,10 +286,11 @@ impl LeaderView<'_> {
         self.isr.committed.iter().copied().filter(|id| !kept_up(id)).collect()
     }
 
-    /// Whether a follower may be proposed for the ISR: it has reached the high watermark and this leader's own epoch.
+    /// Returns true if a follower may be proposed for the ISR: it has reached both the high watermark and the
+    /// start of this leader's epoch.
     ///
-    /// The second condition is what keeps committed records safe: a new leader's high watermark may be behind the true
-    /// one, and a follower between the two would be electable without records that were acknowledged.
+    /// The second condition protects committed records. A new leader's high watermark may lag behind the true
+    /// one, and a follower between the two could be elected without acknowledged records.
     pub fn may_join(&self, follower: &Follower, high_watermark: i64, epoch_start_offset: i64) -> bool {
         self.isr.pending.is_none()
             && !self.isr.committed.contains(&follower.id)

@@ -1,4 +1,4 @@
-//! DescribeLogDirs: what lies in which log directory.
+//! DescribeLogDirs: the partitions in each log directory and their sizes.
 
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
@@ -14,8 +14,8 @@ use crate::ctx::Ctx;
 use crate::net::RequestToken;
 
 impl ReplicaManager {
-    /// Answers how large the logs of this broker are. The core does not know the size of the volume: -1, as for
-    /// versions that did not tell it.
+    /// Handles a DescribeLogDirs request. The core does not know the size of the volume and reports -1, the
+    /// default for versions without that field.
     pub fn handle_describe_log_dirs(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -54,7 +54,7 @@ impl ReplicaManager {
                         .topics
                         .push(DescribeLogDirsTopic { name: Cow::Borrowed(&p.topic), ..Default::default() });
                 }
-                result.topics.last_mut().expect("one was pushed").partitions.push(one);
+                result.topics.last_mut().expect("a topic was pushed above if none matched").partitions.push(one);
             }
             response.results.push(result);
         }

@@ -1,8 +1,8 @@
 //! WriteTxnMarkers: a transaction coordinator ends transactions in the partitions that this broker leads.
 //!
-//! Each marker is appended as a control batch and answered once every in-sync replica has it. A marker of a coordinator
-//! or producer that was overtaken is refused; one that comes again is appended again, and changes nothing. Follows
-//! Kafka's `KafkaApis.handleWriteTxnMarkersRequest`.
+//! Each marker is appended as a control batch and acknowledged once every in-sync replica has it. A marker
+//! with a stale coordinator or producer epoch is rejected. A retried marker is appended again, which has no
+//! effect. Follows Kafka's `KafkaApis.handleWriteTxnMarkersRequest`.
 
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
@@ -25,23 +25,21 @@ use crate::log::{AppendTerms, Origin, Verification};
 use crate::metadata::MetadataImage;
 use crate::net::RequestToken;
 
-/// A marker that was appended to a partition of `__consumer_offsets`: the offsets of its transaction are decided.
+/// A marker appended to a partition of `__consumer_offsets`, which commits or aborts the offsets of its
+/// transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OffsetsMarker {
-    /// The partition.
     pub partition: i32,
     /// The marker's offset.
     pub offset: i64,
-    /// Whose transaction ended.
     pub producer_id: i64,
-    /// With which epoch.
     pub producer_epoch: i16,
-    /// Whether it is committed (else aborted).
+    /// True for a commit marker, false for an abort marker.
     pub commit: bool,
 }
 
 impl ReplicaManager {
-    /// Appends markers and answers when all of them are committed.
+    /// Appends the markers and responds once all of them are committed.
     pub fn handle_write_txn_markers(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -80,7 +78,7 @@ impl ReplicaManager {
         let ix = self.table.find(part.topic.as_ref(), part.index);
         let ix = ix.ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
         if !self.table.get(ix).may_append() {
-            // The new leader's epoch is not durable yet: the coordinator comes again.
+            // The new leader epoch is not durable yet. The coordinator will retry.
             return Err(ErrorCode::NOT_LEADER_OR_FOLLOWER);
         }
         let commit = marker.transaction_result;
@@ -91,7 +89,7 @@ impl ReplicaManager {
         };
         let epoch = marker.coordinator_epoch;
         let batch = end_txn_marker_batch(ctx.codecs, &options, ctx.now.wall_ms, commit, epoch);
-        let batch = Rope::from(batch.expect("a marker has no limits"));
+        let batch = Rope::from(batch.expect("a marker batch has a small fixed size"));
         let terms_of_log = |leader_epoch| AppendTerms {
             leader_epoch,
             origin: Origin::Coordinator,
@@ -120,31 +118,31 @@ impl ReplicaManager {
         Ok(())
     }
 
-    /// Markers of transactions of offsets that were appended since the last call, in their order.
+    /// Returns the markers appended to `__consumer_offsets` since the last call, in order.
     pub fn take_offsets_markers(&mut self) -> Vec<OffsetsMarker> {
         core::mem::take(&mut self.offsets_markers)
     }
 
-    /// Answers in the order of the request.
+    /// Sends the response, with partitions in request order.
     pub(super) fn answer_markers(&mut self, ctx: &mut Ctx<'_>, terms: &Terms, parts: &PartitionAnswers) {
         let mut response = WriteTxnMarkersResponse::default();
         let mut last = None;
         for part in parts {
             if part.marker != last {
                 last = part.marker;
-                let (_, producer_id) = part.marker.expect("only markers are answered so");
+                let (_, producer_id) = part.marker.expect("every partition of WriteTxnMarkers has a marker");
                 let topics = Vec::new();
                 response.markers.push(WritableTxnMarkerResult { producer_id, topics });
             }
-            let TopicKey::Name(topic) = &part.topic else { unreachable!("markers name topics") };
-            let topics = &mut response.markers.last_mut().expect("one was pushed").topics;
+            let TopicKey::Name(topic) = &part.topic else { unreachable!("WriteTxnMarkers identifies topics by name") };
+            let topics = &mut response.markers.last_mut().expect("a marker result was pushed above").topics;
             if topics.last().is_none_or(|last| *last.name != **topic) {
                 topics.push(WritableTxnMarkerTopicResult {
                     name: Cow::Borrowed(topic),
                     ..WritableTxnMarkerTopicResult::default()
                 });
             }
-            let partitions = &mut topics.last_mut().expect("one was pushed").partitions;
+            let partitions = &mut topics.last_mut().expect("a topic was pushed above if none matched").partitions;
             partitions.push(WritableTxnMarkerPartitionResult {
                 partition_index: part.index,
                 error_code: part.error.0,

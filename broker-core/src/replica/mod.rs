@@ -1,27 +1,31 @@
 //! The data plane of a broker: the replicas of its partitions, as leader and as follower.
 //!
-//! [`ReplicaManager`] owns every partition's log, its role, the requests that wait for it, and the fetchers. It
-//! promises what Kafka's `ReplicaManager`, `Partition`, `ReplicaFetcherThread` and the handlers of `KafkaApis` promise:
+//! [`ReplicaManager`] owns each partition's log and role, the delayed requests, and the fetchers. It gives
+//! the same guarantees as Kafka's `ReplicaManager`, `Partition`, `ReplicaFetcherThread` and the handlers in
+//! `KafkaApis`:
 //!
-//! - What a consumer reads and an acks=all producer is told lies below the high watermark, which every member of the
-//!   maximal ISR has reached and which stands still below `min.insync.replicas` (KAFKA-15583).
-//! - A follower's log is a prefix of its leader's up to the follower's end, because each fetch proves it with leader
-//!   epochs (KIP-101, KIP-279, KIP-320, KIP-595).
+//! - Records that consumers read, or that are acknowledged with acks=all, are below the high watermark. Every
+//!   member of the maximal ISR has reached the high watermark, and it does not advance while the ISR is below
+//!   `min.insync.replicas` (KAFKA-15583).
+//! - A follower's log is a prefix of its leader's, which each fetch verifies with leader epochs (KIP-101,
+//!   KIP-279, KIP-320, KIP-595).
 //! - The ISR changes only through the controller (KIP-497), with broker epochs (KIP-903).
 //!
-//! Each mechanism has a file:
+//! The modules by concern:
 //!
-//! - serving: `produce`, `fetch`, `offsets`, `delete_records`, `log_dirs` and `producers`, transactions in `verify` and
-//!   `markers`, the coordinators' own logs in `state_log`;
-//! - leading: `append` appends and waits for commits, `watch` tells fetches what is new, `alter` changes the ISR by the
-//!   rules in [`isr`], `session` keeps fetch sessions;
-//! - following: `fetcher` fetches, `following` knows how far it is, `truncation` cuts what the leader does not have;
-//! - what nearly all Fetch and Produce requests and answers look like, without a message in between, in `direct`,
-//!   and fetches that find nothing new in `caught_up`;
-//! - the metadata in `changes`, topics' settings in `settings`, files in `storage`, compaction in `cleaning`, throttles
-//!   (KIP-73) in `throttle`, and in which directory a replica lies in `assignments`.
+//! - Requests: `produce`, `fetch`, `offsets`, `delete_records`, `log_dirs` and `producers`; `verify` and
+//!   `markers` for transactions; `state_log` for the coordinators' logs.
+//! - Leader: `append` appends and waits for commits, `watch` completes delayed fetches, `alter` changes the
+//!   ISR by the rules in [`isr`], and `session` caches fetch sessions.
+//! - Follower: `fetcher` fetches, `fetcher_state` tracks positions and sessions, and `truncation` removes
+//!   records that the leader does not have.
+//! - Fast paths: `fast_path` for the common forms of Fetch and Produce, and `caught_up` for fetches that find
+//!   no new data.
+//! - Other: `changes` applies metadata, `settings` resolves topic configs, `storage` manages log directories,
+//!   `cleaning` schedules compaction, `throttle` applies quotas (KIP-73), and `assignments` reports each
+//!   replica's directory.
 //!
-//! No work on the path of a message is proportional to the number of partitions.
+//! The work per produce or fetch request is independent of the broker's total number of partitions.
 
 mod alter;
 mod append;
@@ -95,51 +99,44 @@ use crate::log::{Log, LogDir};
 use crate::metadata::{MetadataImage, TopicIdPartition};
 use crate::quota::replication::ReplicationQuotas;
 
-/// What a replica is to its partition.
+/// Role of a replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReplicaRole {
-    /// It leads.
     Leader,
-    /// It follows, or would if there were a leader.
+    /// Also used while the partition has no leader.
     Follower,
-    /// Its log directory is offline.
+    /// The replica's log directory is offline.
     Offline,
 }
 
-/// One replica, for checkers and reports.
+/// Read-only view of a replica, for checkers and reports.
 #[derive(Clone, Copy, Debug)]
 pub struct ReplicaView<'a> {
-    /// The topic's name.
     pub topic: &'a Arc<str>,
-    /// The topic's id.
     pub topic_id: Uuid,
-    /// The partition's number.
     pub partition: i32,
-    /// What it is.
     pub role: ReplicaRole,
-    /// The leader that it knows, -1 for none.
+    /// Leader known to this replica, or -1 for none.
     pub leader: i32,
-    /// The leader epoch that it knows.
     pub leader_epoch: i32,
-    /// The partition epoch that it knows.
     pub partition_epoch: i32,
-    /// Its log, unless it is offline.
+    /// `None` while the replica is offline.
     pub log: Option<&'a Log>,
-    /// The committed ISR, if it leads.
+    /// The committed ISR; empty unless this replica is the leader.
     pub isr: &'a [i32],
-    /// The ISR with the change of it that is under way, if it leads.
+    /// The ISR with its pending change; `None` unless this replica is the leader.
     pub isr_state: Option<&'a isr::IsrState>,
-    /// `min.insync.replicas`, but no more than there are replicas; 0 unless it leads.
+    /// `min.insync.replicas`, capped at the replication factor; 0 unless this replica is the leader.
     pub effective_min_isr: usize,
-    /// What it knows of the others, if it leads.
+    /// State of the followers; empty unless this replica is the leader.
     pub followers: &'a [Follower],
-    /// Its high watermark; -1 while it is offline.
+    /// -1 while the replica is offline.
     pub high_watermark: i64,
-    /// Where the leader epoch began, if it leads.
+    /// Start offset of the leader epoch; `None` unless this replica is the leader.
     pub epoch_start_offset: Option<i64>,
 }
 
-/// When what happens regularly happens next.
+/// Next run time of each periodic task.
 #[derive(Clone, Copy, Debug)]
 struct Schedule {
     shrink: Instant,
@@ -173,7 +170,7 @@ impl Schedule {
     }
 }
 
-/// A span of so many milliseconds; centuries stand for ever.
+/// Converts milliseconds to a duration, saturating at several centuries, which means never.
 fn millis(ms: i64) -> Nanos {
     Nanos(u64::try_from(ms).unwrap_or(0).saturating_mul(1_000_000))
 }
@@ -182,12 +179,13 @@ fn half(span: Nanos) -> Nanos {
     Nanos(span.0 / 2)
 }
 
-/// Moves a regular date on; it never lies in the past, however long the process was paused.
+/// Returns true if a periodic task is due, and schedules its next run relative to `now`, so that missed runs
+/// do not accumulate after a pause.
 fn due(date: &mut Instant, now: Instant, every: Nanos) -> bool {
     if *date > now {
         return false;
     }
-    // Kafka's scheduler runs a task without a period once.
+    // Kafka's scheduler runs a task with a zero period only once.
     *date = if every == Nanos::ZERO { Instant::NEVER } else { now + every };
     true
 }
@@ -202,7 +200,7 @@ pub struct ReplicaManager {
     table: Table,
     storage: Storage,
     sets: FetchSets,
-    /// Fetch sets whose waiting request can be answered.
+    /// Fetch contexts whose parked request is ready to complete.
     ready: VecDeque<SetIx>,
     purgatory: Purgatory,
     quotas: ReplicationQuotas,
@@ -211,34 +209,35 @@ pub struct ReplicaManager {
     assignments: Assignments,
     log_timers: DueSet<(Instant, PartitionIx)>,
     schedule: Schedule,
-    /// The soonest of its dates.
+    /// The earliest time in `schedule`.
     regular_at: Instant,
     cleaner: LogCleaner,
-    /// Replicas that went offline; what waits for them is answered at the end of the call.
+    /// Replicas that went offline. Their waiting requests are failed at the end of the current input.
     offline: Vec<PartitionIx>,
-    /// Partitions whose change in the metadata waits for its turn, and when the next ones have it.
+    /// Partitions whose metadata change was deferred. `deferred_at` is the time of the next batch.
     put_off: BTreeSet<TopicIdPartition>,
     put_off_to: Option<Instant>,
-    /// Of the topic that was asked for last, since the metadata are as they are.
+    /// Settings of the most recently used topic. Cleared on every metadata change.
     last_settings: Option<Arc<settings::TopicSettings>>,
     in_controlled_shutdown: bool,
     stopping: bool,
-    /// What the coordinators have not heard yet.
+    /// Events not yet taken by the coordinators.
     state_signals: Vec<StateSignal>,
-    /// Coordinators' partitions that this broker leads in an epoch that is not yet durable.
+    /// Coordinator partitions that this broker leads in an epoch that is not yet durable.
     state_waiting: Vec<PartitionIx>,
-    /// One list for each request that is being answered: one may bring about the answer to another.
+    /// Pool of read buffers. Completing one fetch may complete another, so several can be in use at once.
     scratch_reads: Vec<Vec<Read>>,
-    /// Markers that were appended to partitions of groups' offsets, until the group coordinator takes them.
+    /// Markers appended to `__consumer_offsets` and not yet taken by the group coordinator.
     offsets_markers: Vec<OffsetsMarker>,
-    /// Transactions of groups' offsets whose verification ended, until the group coordinator takes them.
+    /// Completed verifications of transactional offset commits, not yet taken by the group coordinator.
     offsets_verified: Vec<OffsetsVerified>,
 }
 
 impl ReplicaManager {
-    /// Loads the logs of the log directories that could be opened (`dirs`); the others of `log.dirs` are offline. Where
-    /// there are many, most are loaded in calls of [`ReplicaManager::on_timer`], and the replicas can follow the metadata
-    /// only after that. The logs are recovered with the broker's settings, and no record is removed because of a gap.
+    /// Loads the logs in `dirs`. Other entries of `log.dirs` could not be opened and are offline. If there
+    /// are many logs, most are loaded in later calls of [`ReplicaManager::on_timer`], and metadata can be
+    /// applied only after that. Logs are recovered with the broker's default settings, and no record is
+    /// removed because of a gap.
     pub fn open(
         config: &NodeConfig,
         dirs: Vec<LogDir>,
@@ -251,7 +250,7 @@ impl ReplicaManager {
         ReplicaManager::open_with(&dirs, StoredSettings::default(), &mut with)
     }
 
-    /// [`ReplicaManager::open`] with the settings of the topics.
+    /// Like [`ReplicaManager::open`], but recovers logs with their topics' settings.
     pub(crate) fn open_with(
         dirs: &[LogDir],
         settings: StoredSettings,
@@ -294,18 +293,17 @@ impl ReplicaManager {
         manager
     }
 
-    /// The controller registered this broker: the epoch that its fetches, its ISR changes and its clean-shutdown mark
-    /// carry from now on.
+    /// Sets the broker epoch after registration. Fetches, ISR changes and the clean-shutdown marker carry it.
     pub fn set_broker_epoch(&mut self, epoch: i64) {
         self.broker_epoch = epoch;
     }
 
-    /// When [`ReplicaManager::on_timer`] has something to do.
+    /// Returns the time at which [`ReplicaManager::on_timer`] must be called next.
     pub fn deadline(&self) -> Option<Instant> {
         self.due().if_ever()
     }
 
-    /// The same, or [`Instant::NEVER`].
+    /// Like [`ReplicaManager::deadline`], with [`Instant::NEVER`] instead of `None`.
     #[inline(always)]
     pub fn due(&self) -> Instant {
         if self.stopping || self.storage.step_at.is_some() {
@@ -323,7 +321,6 @@ impl ReplicaManager {
         if rare.iter().all(Option::is_none) { usual } else { usual.or_sooner(Instant::soonest(rare)) }
     }
 
-    /// The deadline is here.
     pub fn on_timer(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage) {
         if self.storage.step_at.is_some() {
             return self.next_step(ctx);
@@ -391,7 +388,8 @@ impl ReplicaManager {
         self.regular_at = self.schedule.next();
     }
 
-    /// What every input ends with: answers that became possible leave, then what this broker asks of others.
+    /// Runs at the end of every input: sends the responses that became ready, then this broker's own
+    /// requests.
     #[inline(always)]
     fn finish(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage) {
         if !self.offline.is_empty() {
@@ -405,7 +403,7 @@ impl ReplicaManager {
         }
     }
 
-    /// Answers what waits for replicas that went offline.
+    /// Fails the requests that wait for replicas that went offline.
     #[cold]
     #[inline(never)]
     fn fail_offline(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage) {
@@ -419,7 +417,8 @@ impl ReplicaManager {
 
     // --- the high watermark
 
-    /// Moves a leader's high watermark as far as it may go and tells whoever reads up to it.
+    /// Advances a leader's high watermark as far as possible and notifies fetches and coordinators. Returns
+    /// true if it moved.
     fn move_high_watermark(&mut self, ctx: &mut Ctx<'_>, ix: PartitionIx) -> bool {
         let partition = self.table.get_mut(ix);
         let moved = partition.advance_high_watermark(ctx.now.mono, &self.brokers, self.settings.lag_time_max);
@@ -436,14 +435,14 @@ impl ReplicaManager {
         true
     }
 
-    /// The same, and acknowledges what is committed by it.
+    /// Advances the high watermark and acknowledges the appends that this commits.
     fn advance_high_watermark(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, ix: PartitionIx) {
         if self.move_high_watermark(ctx, ix) {
             self.complete_produces(ctx, image, ix);
         }
     }
 
-    // --- looking inside
+    // --- inspection
 
     /// All replicas, for checkers and reports.
     pub fn partitions(&self) -> impl Iterator<Item = ReplicaView<'_>> {
@@ -481,19 +480,20 @@ impl ReplicaManager {
         }
     }
 
-    /// Incremental fetch sessions in the cache.
+    /// Returns the number of cached incremental fetch sessions.
     pub fn fetch_sessions(&self) -> usize {
         self.sets.sessions()
     }
 
-    /// What must hold between inputs, over everything: for the end of a run, after a restart, and now and then.
+    /// Checks all invariants that must hold between inputs. Visits every partition, so it is meant for the
+    /// end of a run, restarts and occasional checks.
     pub fn check_invariants(&self) {
-        assert!(self.ready.is_empty() && self.offline.is_empty(), "nothing is left over from an input");
+        assert!(self.ready.is_empty() && self.offline.is_empty(), "ready fetches and offline replicas must be drained after each input");
         self.fetchers.check_invariants();
         for (ix, partition) in self.table.iter() {
             partition.check_invariants(self.node_id);
             for (set, entry) in &partition.watchers {
-                assert_eq!(self.sets.get(*set).entry(*entry).at, Some(ix), "a watcher knows whom it watches");
+                assert_eq!(self.sets.get(*set).entry(*entry).at, Some(ix), "a watching entry must refer back to its partition");
             }
         }
     }

@@ -1,4 +1,4 @@
-//! ListOffsets and OffsetForLeaderEpoch: where a log starts and ends, by time and by leader epoch.
+//! ListOffsets and OffsetForLeaderEpoch: offset lookups by timestamp and by leader epoch.
 
 use alloc::borrow::Cow;
 use wire::ErrorCode;
@@ -18,9 +18,9 @@ use crate::metadata::MetadataImage;
 use crate::mutant::Mutant;
 use crate::net::RequestToken;
 
-/// The end of what may be read.
+/// Special timestamp for the end of the readable range.
 pub const LATEST_TIMESTAMP: i64 = -1;
-/// The log start offset.
+/// Special timestamp for the log start offset.
 pub const EARLIEST_TIMESTAMP: i64 = -2;
 const MAX_TIMESTAMP: i64 = -3;
 const EARLIEST_LOCAL_TIMESTAMP: i64 = -4;
@@ -30,7 +30,7 @@ const EARLIEST_PENDING_UPLOAD_TIMESTAMP: i64 = -6;
 const CONSUMER_REPLICA_ID: i32 = -1;
 const DEBUGGING_REPLICA_ID: i32 = -2;
 
-/// Whether a version knows a timestamp with a meaning of its own.
+/// Returns true if `version` supports the timestamp. Negative timestamps have special meanings.
 fn is_supported(timestamp: i64, version: i16) -> bool {
     match timestamp {
         0.. => true,
@@ -43,7 +43,7 @@ fn is_supported(timestamp: i64, version: i16) -> bool {
     }
 }
 
-/// Who asks, and how.
+/// Fields of a ListOffsets request that apply to all of its partitions.
 #[derive(Clone, Copy)]
 struct Asker {
     version: i16,
@@ -52,7 +52,7 @@ struct Asker {
 }
 
 impl ReplicaManager {
-    /// Answers where partitions start, end, or hold a time.
+    /// Handles a ListOffsets request.
     pub fn handle_list_offsets(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -124,8 +124,8 @@ impl ReplicaManager {
             (true, false) => log.high_watermark(),
             (true, true) => log.last_stable_offset(),
         };
-        // A new leader's high watermark may be behind the true one until its followers have fetched: it must not answer
-        // with an end that consumers have already seen exceeded (KIP-207).
+        // A new leader's high watermark may lag until its followers have fetched. It must not return an end
+        // offset below one that consumers have already seen (KIP-207).
         let lags = is_client
             && partition.leading.as_ref().is_some_and(|l| l.epoch_start_offset > log.high_watermark())
             && !ctx.config.mutants.has(Mutant::EndOffsetBelowEpochStart);
@@ -145,7 +145,7 @@ impl ReplicaManager {
                 let first = log.epochs().first().filter(|e| e.start_offset <= start);
                 return Ok(Some(untimed(start, first.map_or(-1, |e| e.epoch))));
             }
-            // Nothing is tiered.
+            // Tiered storage is not supported.
             LATEST_TIERED_TIMESTAMP | EARLIEST_PENDING_UPLOAD_TIMESTAMP => return Ok(None),
             MAX_TIMESTAMP => log.offset_of_max_timestamp(ctx.disk, ctx.codecs),
             timestamp => log.offset_for_timestamp(ctx.disk, ctx.codecs, timestamp, log.log_end_offset()),
@@ -162,7 +162,7 @@ impl ReplicaManager {
         if found.is_none() && lags { not_available() } else { Ok(found) }
     }
 
-    /// Answers where leader epochs end (KIP-101, KIP-320).
+    /// Handles an OffsetForLeaderEpoch request (KIP-101, KIP-320).
     pub fn handle_offset_for_leader_epoch(
         &mut self,
         ctx: &mut Ctx<'_>,

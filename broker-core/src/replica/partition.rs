@@ -1,7 +1,8 @@
-//! One replica of this broker: its log, its role, and who waits for it.
+//! One replica on this broker: its log, its role and its waiting requests.
 //!
-//! State and the transitions that need nothing but the log and the disk. What else follows from a change (answers that
-//! may leave now, fetchers that start or stop) is the replica manager's business. Follows Kafka's `Partition`.
+//! This module has the state and those transitions that need only the log and the disk. The replica manager
+//! handles their consequences, such as completing requests and starting or stopping fetchers. Follows Kafka's
+//! `Partition`.
 
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;
@@ -19,19 +20,19 @@ use crate::metadata::{PartitionRegistration, Replicas};
 use crate::mutant::Mutant;
 use crate::quota::replication::Throttled;
 
-/// A position in the replica manager's table.
+/// Index of a replica in the replica manager's table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct PartitionIx(pub u32);
 
-/// What only the leader of a partition knows.
+/// State that only a partition's leader has.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Leading {
-    /// The log end offset at which the leader epoch began.
+    /// Log end offset at the start of the leader epoch.
     pub epoch_start_offset: i64,
     /// The other replicas, in assignment order.
     pub followers: Vec<Follower>,
     pub isr: IsrState,
-    /// Counts the ISR changes that were proposed, so that the answer to an old one is recognised.
+    /// Sequence number of the latest ISR proposal, used to recognise responses to older ones.
     pub proposal: u64,
 }
 
@@ -45,19 +46,19 @@ impl Leading {
     }
 }
 
-/// An acks=all request waits for a high watermark.
+/// A produce request that waits for `required_offset` to be committed or flushed.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ProduceWaiter {
     pub required_offset: i64,
     pub op: u32,
 }
 
-/// What becoming leader changed.
+/// Result of `make_leader`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct MadeLeader {
-    /// A new leader epoch began.
+    /// True if a new leader epoch started.
     pub new_epoch: bool,
-    /// The ISR that this leader had before, if it already led.
+    /// The previous ISR, if this broker was already the leader.
     pub isr_before: Option<Vec<i32>>,
 }
 
@@ -67,37 +68,37 @@ pub(super) struct Partition {
     pub topic: Arc<str>,
     pub topic_id: Uuid,
     pub index: i32,
-    /// Which log directory it lies in.
+    /// Index of the replica's log directory.
     pub dir: usize,
-    /// Absent while its log directory is offline.
+    /// `None` while the log directory is offline.
     pub log: Option<Log>,
-    /// Set while this broker leads.
+    /// Set while this broker is the leader.
     pub leading: Option<Leading>,
-    /// -1 while there is none.
+    /// Leader id, or -1 for none.
     pub leader: i32,
     /// -1 before the first registration.
     pub leader_epoch: i32,
     pub partition_epoch: i32,
     pub replicas: Replicas,
     pub min_insync_replicas: i32,
-    /// As what the topic's lists throttle this replica.
+    /// The roles in which the topic's lists throttle this replica.
     pub throttled: Throttled,
-    /// Whether it belongs to a coordinator's topic.
+    /// True for partitions of a coordinator topic.
     pub internal: bool,
-    /// Its `partition.metadata` is not yet durable.
+    /// True until `partition.metadata` is durable.
     pub creating: bool,
-    /// An append that `flush.messages` asks to flush is not yet durable up to here: until it is, nothing is acknowledged
-    /// and the high watermark stands still.
+    /// End offset of a pending flush required by `flush.messages`. Until it completes, nothing is
+    /// acknowledged and the high watermark does not advance.
     pub flush_barrier: Option<i64>,
-    /// Fetch sets that want to hear of changes, with the entry that is this partition's.
+    /// Fetch contexts to notify of changes, each with this partition's entry in it.
     pub watchers: SmallVec<[(SetIx, u32); 4]>,
-    /// In the order of their offsets.
+    /// Requests with acks=all, ordered by offset.
     pub produce_waiters: VecDeque<ProduceWaiter>,
     /// Requests without acks=all that wait for a flush, in the order of their offsets.
     pub flush_waiters: VecDeque<ProduceWaiter>,
-    /// DeleteRecords requests that wait for its low watermark.
+    /// DeleteRecords requests that wait for the low watermark.
     pub delete_waiters: Vec<u32>,
-    /// When the log's own timer is due, as registered with the replica manager.
+    /// The log's deadline, as registered with the replica manager.
     pub log_timer: Option<Instant>,
 }
 
@@ -137,19 +138,20 @@ impl Partition {
 
     /// The log of a replica that is online.
     pub(super) fn log(&self) -> &Log {
-        self.log.as_ref().expect("the replica is online")
+        self.log.as_ref().expect("the caller checked that the replica is online")
     }
 
     pub(super) fn log_mut(&mut self) -> &mut Log {
-        self.log.as_mut().expect("the replica is online")
+        self.log.as_mut().expect("the caller checked that the replica is online")
     }
 
-    /// Whether records may be appended: what must be durable before the first append in this epoch is.
+    /// Returns true once `partition.metadata` and the leader epoch are durable, which the first append of an
+    /// epoch requires.
     pub(super) fn may_append(&self) -> bool {
         !self.creating && self.log.as_ref().is_none_or(Log::epochs_durable)
     }
 
-    /// Whether the epoch that a peer believes in is this replica's; -1 says nothing.
+    /// Validates the leader epoch in a request. -1 skips the check.
     pub(super) fn check_epoch(&self, current_leader_epoch: i32) -> Result<(), ErrorCode> {
         if self.log.as_ref().is_some_and(|log| log.config().mutants.has(Mutant::StaleFetchAccepted)) {
             return Ok(());
@@ -162,7 +164,7 @@ impl Partition {
         }
     }
 
-    /// The log, if the peer's epoch is right and this replica leads or need not.
+    /// Returns the log after validating the leader epoch and, with `leader_only`, leadership.
     pub(super) fn local_log(&self, current_leader_epoch: i32, leader_only: bool) -> Result<&Log, ErrorCode> {
         let log = self.log.as_ref().ok_or(ErrorCode::KAFKA_STORAGE_ERROR)?;
         self.check_epoch(current_leader_epoch)?;
@@ -186,7 +188,7 @@ impl Partition {
         })
     }
 
-    /// Moves the leader's high watermark as far as it may go. Where it was and is, if it moved.
+    /// Advances the leader's high watermark as far as possible. Returns the old and new values if it moved.
     pub(super) fn advance_high_watermark(
         &mut self,
         now: Instant,
@@ -209,7 +211,7 @@ impl Partition {
         Some(alive.fold(log.log_start_offset(), i64::min))
     }
 
-    /// Becomes, or stays, the leader. `None` if what is known here is newer.
+    /// Becomes or remains the leader. Returns `None` if the registration is stale.
     pub(super) fn make_leader(
         &mut self,
         now: Instant,
@@ -229,18 +231,19 @@ impl Partition {
             .map(|id| known.iter().find(|f| f.id == *id).cloned().unwrap_or_else(|| Follower::new(*id)))
             .collect();
         let new_epoch = registration.leader_epoch > self.leader_epoch;
-        // The metadata may tell late what the answer to AlterPartition has told: a change that was proposed since is still
-        // under way, and who is about to join counts. (Kafka forgets it, and may commit without him.)
+        // A metadata update may repeat what an AlterPartition response already reported. A change proposed
+        // since then is still pending, and a joining follower must still count. (Kafka drops the proposal and
+        // may commit without that follower.)
         let is_news = new_leader || new_epoch || registration.partition_epoch > self.partition_epoch;
         if is_news || leading.isr.pending.is_none() {
             leading.isr = IsrState::committed(&registration.isr);
         }
 
         if new_epoch {
-            let log = self.log.as_mut().expect("the replica is online");
+            let log = self.log.as_mut().expect("only an online replica becomes leader");
             let start = log.log_end_offset();
-            // Also when nothing will be written in this epoch: a follower with records of an epoch in between must be
-            // told where the epoch before it ended, not "unknown" (KIP-279).
+            // Assign the epoch even if nothing is written in it: a follower with records from an intermediate
+            // epoch needs the end offset of the previous epoch instead of "unknown" (KIP-279).
             log.assign_epoch(disk, registration.leader_epoch, start);
             for follower in &mut leading.followers {
                 let in_isr = registration.isr.contains(&follower.id);
@@ -256,8 +259,8 @@ impl Partition {
         Some(MadeLeader { new_epoch, isr_before })
     }
 
-    /// Becomes, or stays, a follower (also of nobody). Whether a new leader epoch began; `None` if what is known here
-    /// is newer.
+    /// Becomes or remains a follower, possibly without a leader. Returns whether a new leader epoch started,
+    /// or `None` if the registration is stale.
     pub(super) fn make_follower(&mut self, registration: &PartitionRegistration) -> Option<bool> {
         if registration.partition_epoch < self.partition_epoch {
             return None;
@@ -271,13 +274,13 @@ impl Partition {
         Some(new_epoch)
     }
 
-    /// Proposes a change of the ISR; its number. The change is in force for the high watermark at once when it makes
-    /// the ISR larger, and only when it is committed when it makes it smaller.
+    /// Proposes an ISR change and returns its sequence number. For the high watermark, an expansion takes
+    /// effect immediately and a shrink only once it is committed.
     pub(super) fn propose(&mut self, change: PendingIsr) -> u64 {
-        let leading = self.leading.as_mut().expect("only a leader proposes");
+        let leading = self.leading.as_mut().expect("only a leader proposes ISR changes");
         assert!(
             leading.isr.pending.is_none(),
-            "one change of the ISR of {}-{} at a time",
+            "an ISR change of {}-{} is already pending",
             self.topic,
             self.index
         );
@@ -288,20 +291,20 @@ impl Partition {
 
     pub(super) fn unwatch(&mut self, set: SetIx, entry: u32) {
         let at = self.watchers.iter().position(|w| *w == (set, entry));
-        self.watchers.swap_remove(at.expect("the set watches the partition"));
+        self.watchers.swap_remove(at.expect("the fetch context is among the partition's watchers"));
     }
 
-    /// What must hold whenever the manager has finished with an input.
+    /// Checks the invariants that must hold after each input.
     pub(super) fn check_invariants(&self, node: i32) {
         let Some(log) = &self.log else { return };
         let (start, hw, end) = (log.log_start_offset(), log.high_watermark(), log.log_end_offset());
         assert!(start <= hw && hw <= end, "{}-{}: start {start}, hw {hw}, end {end}", self.topic, self.index);
         if let Some(leading) = &self.leading {
-            assert_eq!(self.leader, node, "a leader names itself");
-            assert!(leading.followers.iter().all(|f| f.id != node), "a leader is not its own follower");
-            assert!(leading.epoch_start_offset <= end, "an epoch starts within the log");
+            assert_eq!(self.leader, node, "a leader's own id must be the leader id");
+            assert!(leading.followers.iter().all(|f| f.id != node), "a leader must not be its own follower");
+            assert!(leading.epoch_start_offset <= end, "the leader epoch must not start past the log end");
         } else {
-            assert!(self.produce_waiters.is_empty(), "only a leader acknowledges");
+            assert!(self.produce_waiters.is_empty(), "only a leader may have produce waiters");
         }
     }
 }

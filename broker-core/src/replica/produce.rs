@@ -1,4 +1,4 @@
-//! Produce: the checks before an append, and the answer after it.
+//! Produce: validation before the append, and the response after it.
 //!
 //! The order of the checks and the errors are those of Kafka's `KafkaApis.handleProduceRequest`,
 //! `ProduceRequest.validateRecords` and `ReplicaManager.appendToLocalLog`.
@@ -30,17 +30,18 @@ use crate::log::{AppendTerms, Origin, Verification};
 use crate::metadata::MetadataImage;
 use crate::net::RequestToken;
 
-/// A produce request that came while a new leader's epoch was not yet durable.
+/// A produce request that arrived before a new leader's epoch was durable.
 #[derive(Clone, Debug)]
 pub(super) struct HeldProduce {
     terms: Terms,
     parts: Kept,
-    /// Of a transaction.
+    /// Set if the request is transactional.
     transactional_id: Option<String>,
 }
 
 impl ReplicaManager {
-    /// Appends records and answers as `acks` asks: at once, when they are committed, or not at all.
+    /// Handles a Produce request. Depending on `acks`, it responds immediately, after the commit, or not at
+    /// all.
     #[inline(never)]
     pub fn handle_produce(
         &mut self,
@@ -62,7 +63,7 @@ impl ReplicaManager {
         self.take_incoming(ctx, image, terms, &incoming, request.transactional_id.as_deref());
     }
 
-    /// Appends now, or as soon as it may.
+    /// Appends now, or holds or verifies the request first if that is required.
     pub(super) fn take_incoming(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -93,7 +94,7 @@ impl ReplicaManager {
         self.finish(ctx, image);
     }
 
-    /// Whether a partition's new leader epoch is not yet durable: nothing may be appended before it is.
+    /// Returns true if a partition's new leader epoch is not yet durable, which blocks appends.
     fn must_hold(&self, incoming: &[Incoming<'_>]) -> bool {
         incoming.iter().any(|i| {
             self.table.find(i.topic, i.index).is_some_and(|ix| {
@@ -103,7 +104,7 @@ impl ReplicaManager {
         })
     }
 
-    /// Something became durable: requests that were held for it go on, in their order.
+    /// Resumes, in order, the held requests that a completed sync has unblocked.
     pub(super) fn release_held(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage) {
         for _ in 0..self.purgatory.held.len() {
             let Some(held) = self.purgatory.held.pop_front() else { return };
@@ -120,7 +121,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Appends and answers. `verdicts` are of the same partitions; nothing is said of what is in no transaction.
+    /// Appends and responds. `verifications` has one entry per partition, or is empty if nothing was
+    /// verified.
     pub(super) fn produce(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -159,7 +161,7 @@ impl ReplicaManager {
         self.appended_all(ctx, image, terms, parts, touched);
     }
 
-    #[allow(clippy::too_many_arguments, reason = "one partition's part of a request; all of it is needed")]
+    #[allow(clippy::too_many_arguments, reason = "per-partition state of a request")]
     fn append_one(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -172,7 +174,8 @@ impl ReplicaManager {
         touched: &mut SmallVec<[Touched; 4]>,
     ) -> Result<(), ErrorCode> {
         let located = ix.ok_or_else(|| super::not_hosted(image, one.topic, one.index));
-        // What the metadata does not know is refused first, what is merely elsewhere only after the records' form.
+        // Unknown partitions are rejected before the records are validated, and partitions on other brokers
+        // after.
         if let Err(error @ (ErrorCode::UNKNOWN_TOPIC_ID | ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)) = located {
             return Err(error);
         }
@@ -197,7 +200,7 @@ impl ReplicaManager {
         self.append_to(ctx, terms.acks, ix, records, terms_of_log, part, touched)
     }
 
-    // --- answering
+    // --- responses
 
     pub(super) fn answer_produce(
         &mut self,
@@ -208,7 +211,7 @@ impl ReplicaManager {
     ) {
         let throttle_time_ms = ctx.net.throttle_produce(ctx.now.mono, ctx.out, terms.token);
         if terms.acks == 0 {
-            // Nobody waits for an answer; a closed connection makes the producer look for the leader again.
+            // There is no response. Closing the connection makes the producer refresh its metadata.
             match parts.iter().find(|p| p.error.is_error()) {
                 Some(part) => {
                     let why = alloc::format!(
@@ -275,7 +278,7 @@ impl ReplicaManager {
         ctx.net.respond(ctx.out, terms.token, &response);
     }
 
-    /// The name by which people know a topic.
+    /// Returns a topic's name for display, or its id as text if it is unknown.
     pub(super) fn topic_name(&self, image: &MetadataImage, topic: TopicRef<'_>) -> Arc<str> {
         match super::topic_of(image, topic) {
             Some(topic) => topic.name.clone(),
@@ -311,14 +314,14 @@ fn push_part<'s>(
     topics[at].partition_responses.push(part);
 }
 
-/// The fields of a batch's head that decide whether it is looked at further.
+/// The header fields needed for the initial validation of a batch.
 struct BatchHead {
     size: usize,
     magic: u8,
     attributes: u8,
 }
 
-/// The batch at `at`, if a whole one is there.
+/// Returns the header fields of the batch at `position`, or `None` if it is incomplete.
 #[inline(always)]
 fn batch_at(records: &Rope, at: usize) -> Result<Option<BatchHead>, ErrorCode> {
     const MIN_RECORD_SIZE: i32 = 14;
@@ -344,7 +347,7 @@ fn batch_at(records: &Rope, at: usize) -> Result<Option<BatchHead>, ErrorCode> {
     Ok(Some(BatchHead { size, magic: head[0], attributes: head[6] }))
 }
 
-/// Exactly one batch of the current format, in a codec that the version may carry.
+/// Checks for exactly one batch of format 2, with a codec that `version` supports.
 fn validate_form(version: i16, records: Option<&Rope>) -> Result<&Rope, ErrorCode> {
     let records = records.ok_or(ErrorCode::INVALID_RECORD)?;
     let first = batch_at(records, 0)?.ok_or(ErrorCode::INVALID_RECORD)?;

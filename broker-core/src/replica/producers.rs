@@ -1,4 +1,4 @@
-//! DescribeProducers: what the logs of this broker know of their producers and of open transactions (KIP-664).
+//! DescribeProducers: the producer state and open transactions of this broker's logs (KIP-664).
 
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
@@ -14,7 +14,7 @@ use crate::metadata::MetadataImage;
 use crate::net::RequestToken;
 
 impl ReplicaManager {
-    /// Answers for every partition that is asked for; a follower answers for its own log.
+    /// Handles a DescribeProducers request. Followers respond too, from their own logs.
     pub fn handle_describe_producers(
         &mut self,
         ctx: &mut Ctx<'_>,

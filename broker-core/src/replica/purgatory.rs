@@ -1,8 +1,9 @@
-//! Requests that wait: produce for the high watermark, DeleteRecords for the low watermark, fetches for data.
+//! Delayed requests: Produce waits for the high watermark, DeleteRecords for the low watermark, and Fetch for
+//! data.
 //!
-//! Kafka's purgatories watch each operation under every one of its partitions and check all of them whenever one moves.
-//! Here a partition keeps the operations that wait for it, produce in the order of the offsets that they wait for, so
-//! that an advance touches exactly those which it completes.
+//! Kafka's purgatories register each operation under all of its partitions and check all of those whenever
+//! one changes. Here each partition lists its own waiters, with produce requests ordered by required offset,
+//! so an advance touches only the requests that it completes.
 
 use alloc::collections::VecDeque;
 use wire::drive::Instant;
@@ -15,27 +16,25 @@ use super::session::SetIx;
 use super::slab::Slab;
 use super::verify::Verifying;
 
-/// Whose time may be up.
+/// A delayed operation with a deadline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Waiting {
-    /// The request that waits in this fetch set.
+    /// The request parked in this fetch context.
     Fetch(SetIx),
-    /// A produce request.
     Produce(u32),
-    /// A DeleteRecords request.
     DeleteRecords(u32),
-    /// A transaction's verification that is asked for again.
+    /// A transaction verification that waits for its retry.
     Verify(u32),
 }
 
-/// Requests that wait, and the order in which their times are up.
+/// Delayed operations and their deadlines.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Purgatory {
     pub produces: Slab<DelayedProduce>,
     pub deletes: Slab<DelayedDelete>,
-    /// What waits for the verification of its transaction.
+    /// Requests that wait for the verification of their transaction.
     pub verifying: Slab<Verifying>,
     pub timeouts: DueSet<(Instant, Waiting)>,
-    /// Produce requests that came before a new leader's epoch was durable, in their order.
+    /// Produce requests that arrived before a new leader's epoch was durable, in order.
     pub held: VecDeque<HeldProduce>,
 }

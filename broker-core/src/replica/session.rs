@@ -1,17 +1,18 @@
-//! What a fetcher wants: fetch sessions (KIP-227), and the requests without one.
+//! Fetch sessions (KIP-227) and sessionless fetch requests.
 //!
-//! A [`FetchSet`] is the list of partitions of one fetch session, or of one sessionless request. Kafka walks over all
-//! partitions of a session with every request and once more whenever a waiting request may complete. Here a set keeps
-//! a list of its *dirty* entries, those whose answer may differ from "nothing new", and partitions tell the sets that
-//! watch them what changed. So a fetch costs what changed, not what the session holds.
+//! A [`FetchContext`] holds the partitions of one fetch session or of one sessionless request. Kafka iterates
+//! over all partitions of a session on every request, and again whenever a delayed request may complete. Here
+//! a context keeps a list of *dirty* entries, those that may have something to report, and partitions notify
+//! the contexts that watch them. The cost of a fetch is therefore proportional to what changed, not to the
+//! size of the session.
 //!
-//! An entry is clean only if a read would find nothing, no error, and the high watermark and log start offset that the
-//! peer already knows; for a follower also only if it is in the ISR, since each fetch of one that is not may be the one
-//! that brings it back.
+//! An entry is clean only if a read would return no records, no error, and the high watermark and log start
+//! offset that were already sent. A follower's entry is clean only if the follower is also in the ISR, since
+//! otherwise any fetch may be the one that lets it rejoin.
 //!
-//! The cache of sessions follows Kafka's `FetchSessionCache`: 1,000 slots in 8 shards, which get new sessions in turn. In
-//! a full shard, a new session takes the place of one that was idle for two minutes, or, of those that are old enough, of
-//! a less valuable one (consumers before followers, few partitions before many).
+//! The session cache follows Kafka's `FetchSessionCache`: 1,000 slots in 8 shards, which receive new sessions
+//! round-robin. In a full shard, a new session evicts one that has been idle for two minutes, or else a less
+//! valuable one that is old enough (consumers before followers, and small sessions before large ones).
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -25,25 +26,25 @@ use super::hash::{LookupMap, hash_of};
 use super::partition::PartitionIx;
 use crate::ctx::Rng;
 
-/// A position in [`FetchSets`].
+/// Index into [`FetchContexts`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct SetIx(pub u32);
 
-/// A session may be evicted after it was idle, or has existed, for so long.
+/// Idle time or age after which a session may be evicted.
 const MIN_EVICTION: Nanos = Nanos::from_secs(120);
-/// Each shard has this fraction of the slots, rounded down (`KafkaBroker.NumFetchSessionCacheShards`).
+/// Number of cache shards. Each gets an equal share of the slots, rounded down
+/// (`KafkaBroker.NumFetchSessionCacheShards`).
 pub(super) const SHARDS: usize = 8;
-/// Session ids of one shard.
+/// Size of each shard's range of session ids.
 const IDS_PER_SHARD: i32 = i32::MAX / SHARDS as i32;
-/// Among so few partitions, going through them is faster than hashing.
+/// Up to this number of entries, a linear search is faster than hashing.
 const FEW_ENTRIES: usize = 8;
-/// No session.
 pub(super) const INVALID_SESSION_ID: i32 = 0;
 const INITIAL_EPOCH: i32 = 0;
-/// Closes the session and makes no new one.
+/// Closes the session without creating a new one.
 pub(super) const FINAL_EPOCH: i32 = -1;
 
-/// The epoch that follows in a session: 0 is only ever the first.
+/// Returns the next session epoch. Wraps to 1, because 0 starts a new session.
 pub(super) fn next_epoch(epoch: i32) -> i32 {
     match epoch {
         FINAL_EPOCH => FINAL_EPOCH,
@@ -57,14 +58,14 @@ fn shard_of(session_id: i32) -> usize {
     (session_id / IDS_PER_SHARD) as usize
 }
 
-/// How a request names a topic: by id from version 13 on.
+/// A topic as a request identifies it: by id from version 13 on, otherwise by name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum TopicRef<'a> {
     Id(Uuid),
     Name(&'a str),
 }
 
-/// [`TopicRef`], kept.
+/// Owned version of [`TopicRef`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum TopicKey {
     Id(Uuid),
@@ -89,43 +90,43 @@ impl TopicRef<'_> {
     }
 }
 
-/// What a fetcher asks of one partition.
+/// Fetch parameters for one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Wanted {
     pub partition: i32,
-    /// -1: not told.
+    /// -1 if the request has none.
     pub current_leader_epoch: i32,
     pub fetch_offset: i64,
-    /// -1: not told.
+    /// -1 if the request has none.
     pub last_fetched_epoch: i32,
-    /// Of the follower's log; -1 for consumers.
+    /// The follower's log start offset; -1 for consumers.
     pub log_start_offset: i64,
     pub max_bytes: i32,
 }
 
-/// One partition of a set.
+/// One partition of a fetch context.
 #[derive(Clone, Debug)]
 pub(super) struct Entry {
     pub topic: TopicKey,
     pub wanted: Wanted,
-    /// Where the partition is, once it was found. While this is set the partition lists the set among its watchers.
+    /// The local replica, once resolved. While this is set, the context is among the partition's watchers.
     pub at: Option<PartitionIx>,
-    /// The high watermark that the peer was told, -1 for none or after an error.
+    /// High watermark last sent; -1 initially and after an error.
     pub told_high_watermark: i64,
-    /// The log start offset that the peer was told.
+    /// Log start offset last sent.
     pub told_log_start: i64,
-    /// Bytes that were found to wait for it while its request waits.
+    /// Bytes available to the parked request.
     pub available: usize,
-    /// Bytes that wait for it and that its throttle does not let go.
+    /// Bytes that would be available but for the leader throttle.
     pub withheld: usize,
-    /// The response that is being made says something of it.
+    /// True if the response being built has records, an error or a diverging epoch for this partition.
     pub gave: bool,
     dirty: bool,
-    /// Partitions are read in this order; one that gave data goes to the end.
+    /// Sort key for reads. A partition that returned data moves to the end.
     order: u64,
 }
 
-/// Who fetches, when it is a follower.
+/// Identity of a fetching follower.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct FollowerId {
     pub id: i32,
@@ -135,20 +136,21 @@ pub(super) struct FollowerId {
 /// The partitions of one session or of one sessionless request.
 #[derive(Clone, Debug)]
 pub(super) struct FetchSet {
-    /// [`INVALID_SESSION_ID`] while it is no cached session.
+    /// [`INVALID_SESSION_ID`] unless this is a cached session.
     pub session_id: i32,
     pub uses_topic_ids: bool,
     pub follower: Option<FollowerId>,
     pub isolation: Isolation,
-    /// Where its consumer stands, if it said so and the broker wants to know.
+    /// The consumer's rack, if it sent one and the rack-aware selector is enabled.
     pub rack: Option<Arc<str>>,
-    /// Partitions tell it of changes: always for a session, otherwise while a request waits.
+    /// True if partitions notify this context of changes: always for a session, otherwise while a request is
+    /// parked.
     pub watching: bool,
-    /// The epoch that its next request must carry.
+    /// Session epoch expected in the next request.
     pub epoch: i32,
     created_at: Instant,
     last_used_at: Instant,
-    /// When its latest request came.
+    /// Arrival time of the latest request.
     pub last_fetch_at: Instant,
     entries: Vec<Option<Entry>>,
     free: Vec<u32>,
@@ -158,9 +160,9 @@ pub(super) struct FetchSet {
     next_order: u64,
     /// The request that waits for data.
     pub parked: Option<FetchOp>,
-    /// Bytes that wait for it, over all entries.
+    /// Bytes available to the parked request, summed over all entries.
     pub accumulated: usize,
-    /// Already queued for completion.
+    /// True if already queued for completion.
     pub ready: bool,
 }
 
@@ -189,7 +191,6 @@ impl FetchSet {
         }
     }
 
-    /// The number of partitions.
     pub(super) fn len(&self) -> usize {
         self.len
     }
@@ -199,19 +200,19 @@ impl FetchSet {
     }
 
     pub(super) fn entry(&self, at: u32) -> &Entry {
-        self.entries[at as usize].as_ref().expect("a live entry")
+        self.entries[at as usize].as_ref().expect("the slot holds an entry")
     }
 
     pub(super) fn entry_mut(&mut self, at: u32) -> &mut Entry {
-        self.entries[at as usize].as_mut().expect("a live entry")
+        self.entries[at as usize].as_mut().expect("the slot holds an entry")
     }
 
-    /// The entry at a position, if it is live.
+    /// Returns the entry in a slot, or `None` if the slot is free.
     pub(super) fn live_entry(&self, at: u32) -> Option<&Entry> {
         self.entries[at as usize].as_ref()
     }
 
-    /// Entries lie at positions below this.
+    /// Returns the number of slots, including free ones.
     pub(super) fn slots(&self) -> u32 {
         self.entries.len() as u32
     }
@@ -225,7 +226,7 @@ impl FetchSet {
         self.index.find(topic.hash_with(partition), |at| same(self.entry(*at))).copied()
     }
 
-    /// Takes what the request says of a partition; it will be looked at.
+    /// Adds or updates a partition from a request and marks it dirty.
     #[inline(always)]
     pub(super) fn want(&mut self, topic: TopicRef<'_>, wanted: Wanted, name: impl FnOnce() -> TopicKey) {
         if let Some(at) = self.find(topic, wanted.partition) {
@@ -264,18 +265,18 @@ impl FetchSet {
         self.len += 1;
         let entries = &self.entries;
         self.index.insert_unique(topic.hash_with(wanted.partition), at, |at| {
-            let e = entries[*at as usize].as_ref().expect("a live entry");
+            let e = entries[*at as usize].as_ref().expect("an indexed slot holds an entry");
             e.topic.as_ref().hash_with(e.wanted.partition)
         });
         self.mark(at);
     }
 
-    /// Drops a partition; returns its entry, for the watcher's sake.
+    /// Removes a partition. Returns its slot and entry, so that the caller can stop watching it.
     pub(super) fn forget(&mut self, topic: TopicRef<'_>, partition: i32) -> Option<(u32, Entry)> {
         let at = self.find(topic, partition)?;
         let hash = topic.hash_with(partition);
-        self.index.find_entry(hash, |other| *other == at).expect("it was found").remove();
-        let entry = self.entries[at as usize].take().expect("a live entry");
+        self.index.find_entry(hash, |other| *other == at).expect("every entry is in the index").remove();
+        let entry = self.entries[at as usize].take().expect("the entry was found above");
         self.free.push(at);
         self.len -= 1;
         if entry.dirty {
@@ -284,10 +285,10 @@ impl FetchSet {
         Some((at, entry))
     }
 
-    /// The entry may have something to tell. Returns whether it was clean until now.
+    /// Marks an entry dirty. Returns true if it was clean.
     #[inline(always)]
     pub(super) fn mark(&mut self, at: u32) -> bool {
-        let entry = self.entries[at as usize].as_mut().expect("a live entry");
+        let entry = self.entries[at as usize].as_mut().expect("the slot holds an entry");
         let was_clean = !core::mem::replace(&mut entry.dirty, true);
         if was_clean {
             self.dirty.push(at);
@@ -295,7 +296,6 @@ impl FetchSet {
         was_clean
     }
 
-    /// Every entry may have something to tell.
     pub(super) fn mark_all(&mut self) {
         for at in 0..self.entries.len() as u32 {
             if self.entries[at as usize].is_some() {
@@ -308,19 +308,20 @@ impl FetchSet {
         self.entry(at).dirty
     }
 
-    /// An empty read for each dirty entry, in the session's order. They stay dirty until [`FetchSet::clean`].
+    /// Appends an empty read for each dirty entry, in session order. Entries stay dirty until
+    /// [`FetchContext::clean`].
     #[inline(always)]
     pub(super) fn dirty_in_order(&mut self, out: &mut Vec<Read>) {
         self.sort_dirty();
         out.extend(self.dirty.iter().map(|entry| Read::refused(*entry, ErrorCode::NONE)));
     }
 
-    /// The entries that may have something to tell.
+    /// Returns the slots of the dirty entries.
     pub(super) fn dirty(&self) -> &[u32] {
         &self.dirty
     }
 
-    /// Puts them into the session's order.
+    /// Sorts the dirty entries into session order.
     #[inline(always)]
     pub(super) fn sort_dirty(&mut self) {
         let entries = &self.entries;
@@ -332,8 +333,8 @@ impl FetchSet {
         }
     }
 
-    /// Keeps an entry on the dirty list only if `still` says so.
-    /// What was found to wait for a request is forgotten.
+    /// Keeps only those entries dirty for which `keep_dirty` returns true, and resets the counts of available
+    /// bytes.
     #[inline(always)]
     pub(super) fn clean(&mut self, mut still: impl FnMut(&mut Entry) -> bool) {
         self.accumulated = 0;
@@ -351,7 +352,7 @@ impl FetchSet {
         self.dirty.truncate(kept);
     }
 
-    /// The entry gave data: the others come first next time.
+    /// Moves an entry that returned data to the end, so that the others are read first next time.
     pub(super) fn move_to_end(&mut self, at: u32) {
         let order = self.next_order;
         self.next_order += 1;
@@ -374,20 +375,20 @@ impl SessionRequest {
     }
 }
 
-/// What a request turned out to be.
+/// Result of resolving a request's session fields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Begun {
-    /// A request on its own; its set ends with its answer.
+    /// A request without a session. Its context is dropped with the response.
     Sessionless(SetIx),
-    /// A request that may become a session when it is answered.
+    /// A full request, whose context may be cached as a session when the response is sent.
     Full(SetIx),
     /// The next request of a session.
     Incremental(SetIx),
-    /// The whole request is answered with this.
+    /// The request fails with this top-level error.
     Refused(ErrorCode),
 }
 
-/// All sets: the cached sessions, and the sessionless requests while they are handled or wait.
+/// All fetch contexts: cached sessions, and sessionless requests that are being handled or are parked.
 #[derive(Clone, Debug)]
 pub(super) struct FetchSets {
     sets: Vec<Option<FetchSet>>,
@@ -412,14 +413,14 @@ impl FetchSets {
     }
 
     pub(super) fn get(&self, at: SetIx) -> &FetchSet {
-        self.sets[at.0 as usize].as_ref().expect("a live set")
+        self.sets[at.0 as usize].as_ref().expect("the index refers to a live fetch context")
     }
 
     pub(super) fn get_mut(&mut self, at: SetIx) -> &mut FetchSet {
-        self.sets[at.0 as usize].as_mut().expect("a live set")
+        self.sets[at.0 as usize].as_mut().expect("the index refers to a live fetch context")
     }
 
-    /// All live sets, by position.
+    /// Iterates over all contexts by index.
     pub(super) fn iter(&self) -> impl Iterator<Item = (SetIx, &FetchSet)> {
         self.sets.iter().enumerate().filter_map(|(at, s)| Some((SetIx(at as u32), s.as_ref()?)))
     }
@@ -429,12 +430,13 @@ impl FetchSets {
         self.by_session.len()
     }
 
-    /// Which session a request names, if that session must end or change hands before the request is looked at.
+    /// Looks up a cached session by id.
     pub(super) fn session(&self, id: i32) -> Option<SetIx> {
         if id == INVALID_SESSION_ID { None } else { self.by_session.get(&id).copied() }
     }
 
-    /// Finds or makes the set of a request. The caller has removed the session that a full request names.
+    /// Finds or creates the context of a request. For a full request, the caller must first remove the
+    /// session whose id it carries.
     pub(super) fn begin(&mut self, now: Instant, request: &SessionRequest) -> Begun {
         if request.is_full() {
             let set = self.add(FetchSet::new(now, request.uses_topic_ids, request.follower));
@@ -465,9 +467,9 @@ impl FetchSets {
         shard
     }
 
-    /// Makes a session of a full request's set, if the shard has or can make room.
+    /// Caches a full request's context as a session, if the shard has room or a session can be evicted.
     ///
-    /// The session that had to go for it is returned too: it may have a request waiting and is still watched.
+    /// Also returns the evicted session, which may still have a parked request and watch partitions.
     pub(super) fn try_cache(
         &mut self,
         at: SetIx,
@@ -516,7 +518,7 @@ impl FetchSets {
         ((privileged, size, 0) >= key).then_some(at)
     }
 
-    /// Ends a session's life in the cache; its set stays until [`FetchSets::remove`].
+    /// Removes a session from the cache. Its context remains until [`FetchContexts::remove`].
     pub(super) fn uncache(&mut self, at: SetIx) {
         let id = core::mem::replace(&mut self.get_mut(at).session_id, INVALID_SESSION_ID);
         if id != INVALID_SESSION_ID {
@@ -538,10 +540,10 @@ impl FetchSets {
         }
     }
 
-    /// Drops a set that nobody watches for any more.
+    /// Removes a context that no longer watches any partition.
     pub(super) fn remove(&mut self, at: SetIx) -> FetchSet {
         self.uncache(at);
         self.free.push(at.0);
-        self.sets[at.0 as usize].take().expect("a live set")
+        self.sets[at.0 as usize].take().expect("the index refers to a live fetch context")
     }
 }

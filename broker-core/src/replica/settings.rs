@@ -1,7 +1,7 @@
-//! What the configurations in force say of a topic's replicas.
+//! Resolves the topic configuration that applies to replicas.
 //!
-//! It takes dozens of look-ups, and the partitions of a topic come one after the other: so the last topic's is kept for as
-//! long as the metadata stay as they are.
+//! Resolving takes dozens of lookups, and the partitions of a topic are processed consecutively, so the last
+//! topic's settings are cached until the metadata changes.
 
 use alloc::string::String;
 use alloc::sync::Arc;
@@ -13,7 +13,7 @@ use crate::log::LogConfig;
 use crate::metadata::MetadataImage;
 use crate::quota::replication::Throttled;
 
-/// The settings of a topic that its replicas on this broker go by.
+/// The topic settings that replicas on this broker use.
 #[derive(Clone, Debug)]
 pub(super) struct TopicSettings {
     topic: Arc<str>,
@@ -24,7 +24,7 @@ pub(super) struct TopicSettings {
 }
 
 impl TopicSettings {
-    /// How this broker's replica of a partition is throttled.
+    /// Returns the roles in which a broker's replica of a partition is throttled.
     pub(super) fn throttled(&self, partition: i32, broker: i32) -> Throttled {
         Throttled {
             leader: lists(&self.throttled_leaders, partition, broker),
@@ -34,7 +34,6 @@ impl TopicSettings {
 }
 
 impl ReplicaManager {
-    /// The settings of a topic.
     pub(super) fn topic_settings(
         &mut self,
         config: &NodeConfig,

@@ -1,8 +1,8 @@
-//! Values that are found by a small number, which is used again when its value is gone.
+//! A minimal slab allocator.
 
 use alloc::vec::Vec;
 
-/// Values by small numbers.
+/// Stores values under small integer keys, which are reused after removal.
 #[derive(Clone, Debug)]
 pub(super) struct Slab<T> {
     slots: Vec<Option<T>>,

@@ -1,8 +1,9 @@
-//! Logs of this broker in which a coordinator keeps its state: appended to by the node itself, and read back.
+//! Local logs in which coordinators keep their state. The node itself appends to them and reads them back.
 //!
-//! What `CoordinatorPartitionWriter` and the loaders of Kafka's coordinators do with a partition. Coordinators also hear
-//! which of these partitions the broker leads, and how far they are committed; other topics pay nothing for it: a replica
-//! knows from its creation whether it belongs to a coordinator's topic.
+//! This corresponds to Kafka's `CoordinatorPartitionWriter` and the coordinator loaders. Coordinators are
+//! also notified when this broker gains or loses leadership of such a partition, and when its high watermark
+//! advances. Other topics incur no cost, because a replica is flagged at creation if it belongs to a
+//! coordinator topic.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -21,66 +22,56 @@ use crate::metadata::MetadataImage;
 /// A partition of a coordinator's topic.
 #[derive(Clone, Copy, Debug)]
 pub struct StatePartition<'a> {
-    /// The topic.
     pub topic: &'a str,
-    /// The partition's number.
     pub partition: i32,
 }
 
-/// What happened to a partition of a coordinator's topic.
+/// A change to a partition of a coordinator topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StateSignal {
-    /// The topic.
     pub topic: Arc<str>,
-    /// The partition.
     pub partition: i32,
-    /// What.
     pub what: StateChange,
 }
 
-/// What happened to a partition of a coordinator's topic.
+/// Kind of change to a partition of a coordinator topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StateChange {
-    /// This broker leads it in a new epoch, and may append.
+    /// This broker became the leader in this epoch and may append.
     Led {
-        /// The leader epoch.
         epoch: i32,
     },
-    /// This broker does not lead it any more.
+    /// This broker is no longer the leader.
     Lost,
-    /// Its high watermark moved on.
+    /// The high watermark advanced.
     Committed {
-        /// The high watermark.
         high_watermark: i64,
     },
 }
 
-/// Where a log stands.
+/// Offsets of a coordinator partition's log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StateLog {
-    /// The first offset.
     pub log_start_offset: i64,
-    /// The offset of the next record.
     pub log_end_offset: i64,
-    /// The high watermark.
     pub high_watermark: i64,
 }
 
 impl ReplicaManager {
-    // --- news, for the coordinators
+    // --- events for the coordinators
 
-    /// What happened to the coordinators' partitions since the last call, in order.
+    /// Returns the changes to coordinator partitions since the last call, in order.
     pub fn take_state_signals(&mut self) -> Vec<StateSignal> {
         core::mem::take(&mut self.state_signals)
     }
 
-    /// Whether there is anything that the group coordinator has not taken yet.
+    /// Returns true if events, markers or verifications are waiting for the group coordinator.
     #[inline]
     pub fn has_group_news(&self) -> bool {
         self.has_state_signals() || !self.offsets_markers.is_empty() || !self.offsets_verified.is_empty()
     }
 
-    /// Whether there is anything for [`ReplicaManager::take_state_signals`].
+    /// Returns true if [`ReplicaManager::take_state_events`] would return any events.
     #[inline]
     pub fn has_state_signals(&self) -> bool {
         !self.state_signals.is_empty()
@@ -92,7 +83,7 @@ impl ReplicaManager {
         self.state_signals.push(signal);
     }
 
-    /// A coordinator's partition is led in a new epoch: it is told once appends are possible.
+    /// Notifies the coordinator of a new leader epoch as soon as appends are possible.
     pub(super) fn state_led(&mut self, ix: PartitionIx) {
         let part = self.table.get(ix);
         if !part.internal {
@@ -106,7 +97,7 @@ impl ReplicaManager {
         }
     }
 
-    /// Something became durable: partitions that waited for it may be told of.
+    /// Sends the leadership notifications that were waiting for a sync.
     pub(super) fn state_durable(&mut self) {
         for ix in core::mem::take(&mut self.state_waiting) {
             if self.table.try_get(ix).is_some_and(|part| part.is_leader() && part.log.is_some()) {
@@ -115,7 +106,7 @@ impl ReplicaManager {
         }
     }
 
-    /// This broker does not lead any more, or has lost the log.
+    /// Notifies the coordinator that leadership or the log was lost.
     pub(super) fn state_lost(&mut self, ix: PartitionIx) {
         if self.table.get(ix).internal {
             self.state_waiting.retain(|waiting| *waiting != ix);
@@ -123,7 +114,7 @@ impl ReplicaManager {
         }
     }
 
-    /// The high watermark of a leader moved on.
+    /// Notifies the coordinator that the leader's high watermark advanced.
     pub(super) fn state_moved(&mut self, ix: PartitionIx) {
         let part = self.table.get(ix);
         if part.internal && part.is_leader() {
@@ -134,14 +125,15 @@ impl ReplicaManager {
 
     // --- appending and reading
 
-    /// The leader epoch in which this broker leads the partition, once it may append to it.
+    /// Returns the leader epoch if this broker leads the partition and may append to it.
     pub fn leads_state(&self, of: StatePartition<'_>) -> Option<i32> {
         let partition = self.table.get(self.state(of)?);
         (partition.is_leader() && partition.log.is_some() && partition.may_append())
             .then_some(partition.leader_epoch)
     }
 
-    /// Appends a coordinator's batch; in a transaction, if it is verified. It counts once the high watermark has reached the offset returned.
+    /// Appends a coordinator's batch, which must be verified if it is transactional. It is committed once the
+    /// high watermark reaches the returned offset.
     pub fn append_state(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -166,16 +158,17 @@ impl ReplicaManager {
             transaction_version: 0,
         };
         let appended = self.append_to(ctx, -1, ix, batch, terms_of_log, &mut part, &mut touched);
-        for touched in touched {
-            if touched.high_watermark_moved {
-                self.complete_produces(ctx, image, touched.at);
+        for effect in touched {
+            if effect.high_watermark_moved {
+                self.complete_produces(ctx, image, effect.at);
             }
         }
         self.finish(ctx, image);
         appended.map(|()| part.required_offset)
     }
 
-    /// Whether what lies below `required_offset` is committed, as far as it is known; an error if it will not be told.
+    /// Returns `Ok` once the offsets below `required_offset` are committed, and `None` while that is pending.
+    /// Returns an error if leadership was lost or the ISR is too small.
     pub fn state_committed(
         &self,
         of: StatePartition<'_>,
@@ -195,8 +188,8 @@ impl ReplicaManager {
         Some(if enough { Ok(()) } else { Err(ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND) })
     }
 
-    /// The batches of the partition from `offset` on, of one segment; empty at the log's end. `None` starts at the
-    /// log's start.
+    /// Reads batches from one segment, starting at `offset` or else at the log start. The result is empty at
+    /// the log end.
     pub fn read_state(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -213,7 +206,7 @@ impl ReplicaManager {
         }
     }
 
-    /// Where the log of a partition that this broker leads in `epoch` stands.
+    /// Returns the log's offsets if this broker leads the partition in `epoch`.
     pub fn state_log(&self, of: StatePartition<'_>, epoch: i32) -> Option<StateLog> {
         let partition = self.table.get(self.state(of)?);
         let log =

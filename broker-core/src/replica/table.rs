@@ -1,4 +1,4 @@
-//! The replicas of this broker, found by topic and partition number.
+//! This broker's replicas, indexed by topic and partition number.
 
 use alloc::boxed::Box;
 use alloc::sync::Arc;
@@ -16,7 +16,7 @@ const NONE: u32 = u32::MAX;
 struct Topic {
     name: Arc<str>,
     id: Uuid,
-    /// By partition number.
+    /// Replica index by partition number, or `NONE`.
     partitions: Vec<u32>,
     replicas: usize,
 }
@@ -31,7 +31,7 @@ impl Topic {
 /// The replicas of this broker.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Table {
-    /// Boxed, since a replica is large and the spare capacity of the list would be too.
+    /// Boxed, because a replica is large and the vector's spare capacity would be too.
     partitions: Vec<Option<Box<Partition>>>,
     free: Vec<u32>,
     topics: Vec<Option<Topic>>,
@@ -41,26 +41,25 @@ pub(super) struct Table {
 }
 
 impl Table {
-    /// Where a replica is.
     #[inline]
     pub(super) fn find(&self, topic: TopicRef<'_>, partition: i32) -> Option<PartitionIx> {
         let at = match topic {
-            // Comparing a few ids takes less than hashing one.
+            // Comparing a few ids is faster than hashing one.
             TopicRef::Id(id) if self.topics.len() <= 4 => {
                 return self.topics.iter().flatten().find(|topic| topic.id == id)?.replica(partition);
             }
             TopicRef::Id(id) => self.by_id.get(&id.0),
             TopicRef::Name(name) => self.by_name.get(name),
         }?;
-        self.topics[*at as usize].as_ref().expect("indexed topics are there").replica(partition)
+        self.topics[*at as usize].as_ref().expect("an indexed topic slot is occupied").replica(partition)
     }
 
     pub(super) fn get(&self, ix: PartitionIx) -> &Partition {
-        self.try_get(ix).expect("a replica of this broker")
+        self.try_get(ix).expect("the index refers to a replica in the table")
     }
 
     pub(super) fn get_mut(&mut self, ix: PartitionIx) -> &mut Partition {
-        self.try_get_mut(ix).expect("a replica of this broker")
+        self.try_get_mut(ix).expect("the index refers to a replica in the table")
     }
 
     pub(super) fn try_get(&self, ix: PartitionIx) -> Option<&Partition> {
@@ -71,17 +70,17 @@ impl Table {
         self.partitions.get_mut(ix.0 as usize)?.as_deref_mut()
     }
 
-    /// All replicas, by position.
+    /// Iterates over all replicas by index.
     pub(super) fn iter(&self) -> impl Iterator<Item = (PartitionIx, &Partition)> {
         self.partitions.iter().enumerate().filter_map(|(at, p)| Some((PartitionIx(at as u32), p.as_deref()?)))
     }
 
-    /// The positions of all replicas.
+    /// Returns the indexes of all replicas.
     pub(super) fn all(&self) -> Vec<PartitionIx> {
         self.iter().map(|(ix, _)| ix).collect()
     }
 
-    /// Adds a replica that is not there yet.
+    /// Adds a replica, which must not exist yet.
     pub(super) fn insert(&mut self, partition: Partition) -> PartitionIx {
         let (name, id, index) = (partition.topic.clone(), partition.topic_id, partition.index);
         let number = usize::try_from(index).expect("the controller numbers partitions from 0");
@@ -99,11 +98,11 @@ impl Table {
             Some(at) => *at,
             None => self.insert_topic(Topic { name: name.clone(), id, partitions: Vec::new(), replicas: 0 }),
         };
-        let topic = self.topics[topic_at as usize].as_mut().expect("it was just found");
+        let topic = self.topics[topic_at as usize].as_mut().expect("the topic was found or inserted above");
         if topic.partitions.len() <= number {
             topic.partitions.resize(number + 1, NONE);
         }
-        assert_eq!(topic.partitions[number], NONE, "{name}-{index} is here already");
+        assert_eq!(topic.partitions[number], NONE, "{name}-{index} is already in the replica table");
         topic.partitions[number] = ix;
         topic.replicas += 1;
         PartitionIx(ix)
@@ -126,19 +125,18 @@ impl Table {
         at
     }
 
-    /// Takes a replica out.
     pub(super) fn remove(&mut self, ix: PartitionIx) -> Partition {
-        let partition = self.partitions[ix.0 as usize].take().expect("a replica of this broker");
+        let partition = self.partitions[ix.0 as usize].take().expect("the index refers to a replica in the table");
         self.free.push(ix.0);
         let at = self.by_id[&partition.topic_id.0];
-        let topic = self.topics[at as usize].as_mut().expect("indexed topics are there");
+        let topic = self.topics[at as usize].as_mut().expect("an indexed topic slot is occupied");
         topic.partitions[partition.index as usize] = NONE;
         topic.replicas -= 1;
         if topic.replicas == 0 {
-            let gone = self.topics[at as usize].take().expect("it was just there");
+            let gone = self.topics[at as usize].take().expect("the topic was looked up above");
             self.free_topics.push(at);
             self.by_id.remove(&gone.id.0);
-            // A topic made anew under the same name has taken the name over.
+            // A recreated topic may already own the name.
             if self.by_name.get(&gone.name) == Some(&at) {
                 self.by_name.remove(&gone.name);
             }

@@ -1,13 +1,12 @@
-//! What quotas withhold: replication throttles (KIP-73) from followers as their leader, and a client's quota from a
-//! client.
+//! Quotas on the serving side of Fetch: the leader replication throttle (KIP-73) and client fetch quotas.
 //!
-//! A client that goes over its quota gets nothing with this answer, which tells it how long to wait, and it is as if it
-//! had not asked (`KafkaApis.handleFetchRequest`, `FetchContext.getThrottledResponse`).
+//! A client that exceeds its quota gets an empty response with a throttle time, as if it had not fetched
+//! (`KafkaApis.handleFetchRequest`, `FetchContext.getThrottledResponse`).
 //!
-//! Of followers it follows Kafka's `ReplicaManager.shouldLeaderThrottle` and `BrokerConfigHandler`. A follower that is
-//! not in the ISR gets nothing of a throttled partition while the leader's quota is exceeded, and what waits for it does
-//! not answer a request that waits; it asks again when the time of that request is over. What a follower does is in
-//! `fetcher`.
+//! For followers, this follows Kafka's `ReplicaManager.shouldLeaderThrottle` and `BrokerConfigHandler`. While
+//! the leader quota is exceeded, a follower outside of the ISR gets no records of a throttled partition, and
+//! withheld bytes do not complete its delayed fetch. It fetches again after that request times out. The
+//! follower's side is in `fetcher`.
 
 use alloc::vec::Vec;
 
@@ -26,15 +25,15 @@ use crate::ctx::Ctx;
 use crate::metadata::MetadataImage;
 
 impl ReplicaManager {
-    /// Takes the rates that are in force.
+    /// Applies the configured replication rates.
     pub(super) fn set_quotas(&mut self, dynamic: Dynamic<'_>) {
-        // The largest rate is what Kafka takes for none.
+        // Kafka uses the maximum value to mean unlimited.
         let rate = |name: &str| dynamic.broker_quota(name).filter(|rate| *rate < i64::MAX as u64);
         self.quotas.leader.set_rate(rate(LEADER_RATE));
         self.quotas.follower.set_rate(rate(FOLLOWER_RATE));
     }
 
-    /// Whether a follower must get nothing of a partition now.
+    /// Returns true if a partition's records must currently be withheld from a follower.
     pub(super) fn leader_throttles(&mut self, ix: PartitionIx, follower: i32, now: Instant) -> bool {
         let partition = self.table.get(ix);
         partition.throttled.leader
@@ -42,8 +41,8 @@ impl ReplicaManager {
             && self.quotas.leader.exceeded(now)
     }
 
-    /// How much more there is for a follower's waiting request when a listed partition was appended to: nothing while the
-    /// follower is throttled, and once it is not, what was withheld from it as well.
+    /// Returns the bytes that an append to a throttled partition adds to a follower's parked request. Returns
+    /// `None` while the follower is throttled; afterwards the result includes the bytes withheld earlier.
     #[inline(never)]
     pub(super) fn let_through(
         &mut self,
@@ -61,13 +60,14 @@ impl ReplicaManager {
         (!throttled).then_some(all)
     }
 
-    /// Whether a topic's list throttles this broker as the leader of what a fetcher wants.
+    /// Returns true if the topic's leader throttle list includes this broker's replica of the entry's
+    /// partition.
     pub(super) fn is_listed(&self, entry: &Entry) -> bool {
         let at = entry.at.or_else(|| self.table.find(entry.topic.as_ref(), entry.wanted.partition));
         at.is_some_and(|ix| self.table.get(ix).throttled.leader)
     }
 
-    /// For how many milliseconds a client has to wait because what was read for it goes over its quota.
+    /// Charges the reads to the client's quota. Returns the throttle time in milliseconds if they exceed it.
     #[inline(never)]
     pub(super) fn throttle_client(
         &self,
@@ -84,7 +84,7 @@ impl ReplicaManager {
         ctx.net.throttle_fetch(ctx.now.mono, ctx.out, op.token, bytes)
     }
 
-    /// How many bytes the response would have (`FetchContext.getResponseSize`).
+    /// Returns the size that the response would have (`FetchContext.getResponseSize`).
     fn response_bytes(&self, image: &MetadataImage, at: SetIx, op: FetchOp, reads: &[Read]) -> usize {
         let set = self.sets.get(at);
         let all = op.kind != FetchKind::Incremental;
@@ -93,8 +93,8 @@ impl ReplicaManager {
         size_of(op.token.version, self.topic_responses(image, at, op, &mut told, &mut Vec::new(), None))
     }
 
-    /// Answers a client with nothing but the time that it has to wait, and makes no session. What it wanted is still
-    /// there.
+    /// Sends an empty response with the throttle time, without creating a session. The requested partitions
+    /// stay dirty.
     #[inline(never)]
     pub(super) fn answer_throttled(
         &mut self,
@@ -123,7 +123,7 @@ pub(super) fn size_of(version: i16, responses: Vec<FetchableTopicResponse<'_>>) 
     let mut w = Writer::new();
     match response.encode(&mut w, version) {
         Ok(()) => 4 + w.len(),
-        Err(error) => panic!("a part of a response that was sent: {error}"),
+        Err(error) => panic!("cannot encode a fetch response to measure its size: {error}"),
     }
 }
 
@@ -135,7 +135,8 @@ mod tests {
 
     #[test]
     fn a_response_counts_with_its_size_and_its_head() {
-        // Kafka 4.3.1: FetchResponse.sizeOf(17, …) of nothing, and of one partition with 1,000 bytes.
+        // Kafka 4.3.1: FetchResponse.sizeOf(17, …) of an empty response, and of one partition with 1,000
+        // bytes.
         assert_eq!(size_of(17, Vec::new()), 16);
         let records = Some(Rope::from(bytes::Bytes::from(alloc::vec![0; 1_000])));
         let partitions = alloc::vec![PartitionData { records, ..PartitionData::default() }];

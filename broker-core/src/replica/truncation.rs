@@ -1,8 +1,9 @@
-//! A follower whose log is not a beginning of its leader's: where to cut it, and where to go on if the leader has
-//! nothing that continues it.
+//! Truncation of a follower whose log is not a prefix of the leader's, and resetting of an out-of-range fetch
+//! offset.
 //!
-//! The leader's answer to a fetch says where the logs part (KIP-595). A position outside of the leader's log is reset as
-//! Kafka's `AbstractFetcherThread.fetchOffsetAndTruncate` does it: first the leader's end is asked for, then its start.
+//! The leader's fetch response contains the diverging epoch (KIP-595). An out-of-range offset is reset as in
+//! Kafka's `AbstractFetcherThread.fetchOffsetAndTruncate`, which requests the leader's end offset first and
+//! then its start offset.
 
 use wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use wire::messages::{ListOffsetsRequest, ListOffsetsResponse};
@@ -33,7 +34,7 @@ impl ReplicaManager {
         self.truncate(ctx, ix, to)
     }
 
-    /// Cuts a follower's log.
+    /// Truncates a follower's log.
     pub(super) fn truncate(&mut self, ctx: &mut Ctx<'_>, ix: PartitionIx, to: i64) -> Result<(), Trouble> {
         let log = self.table.get_mut(ix).log_mut();
         let high_watermark = log.high_watermark();
@@ -45,7 +46,7 @@ impl ReplicaManager {
             }
         };
         if cut.from == cut.to {
-            // Epochs in which nobody wrote may be gone from the checkpoint all the same.
+            // Empty epochs may still have been removed from the checkpoint.
             self.after_log_change(ix);
         } else {
             let partition = self.table.get(ix);
@@ -60,7 +61,8 @@ impl ReplicaManager {
         Ok(())
     }
 
-    /// Drops all of a follower's log: the leader has nothing that continues it.
+    /// Deletes a follower's entire log and restarts it at `offset`, because the leader no longer has the
+    /// records that follow it.
     fn start_over(&mut self, ctx: &mut Ctx<'_>, ix: PartitionIx, at: i64) -> Result<(), Trouble> {
         let log = self.table.get_mut(ix).log_mut();
         let (start, from, high_watermark) =
@@ -85,8 +87,8 @@ impl ReplicaManager {
         self.notify_changed(ix, true);
     }
 
-    /// A fetcher that waits until what it appended is durable waits for what is left of it. If that is durable already, no
-    /// flush will tell.
+    /// Lowers the flush barrier to the truncated log end. If that is already durable, no flush will follow,
+    /// so the fetcher resumes now.
     fn lower_flush_barrier(&mut self, ix: PartitionIx) {
         let partition = self.table.get_mut(ix);
         let (end, durable) = (partition.log().log_end_offset(), partition.log().recovery_point());
@@ -108,10 +110,10 @@ impl ReplicaManager {
             Asked::EarliestOffset { partition, leader_epoch } => {
                 (partition, leader_epoch, EARLIEST_TIMESTAMP)
             }
-            Asked::Records => unreachable!("records are asked for with Fetch"),
+            Asked::Records => unreachable!("records are requested with Fetch, not ListOffsets"),
         };
-        let fetcher = self.fetchers.of_call(&call).expect("the caller found it");
-        let slot = fetcher.find(partition).expect("the caller found it");
+        let fetcher = self.fetchers.of_call(&call).expect("the caller looked up the fetcher");
+        let slot = fetcher.find(partition).expect("the caller looked up the partition");
         let name = self.table.get(fetcher.get(slot).at).topic.clone();
         let request = ListOffsetsRequest {
             replica_id: self.node_id,
@@ -135,12 +137,12 @@ impl ReplicaManager {
         let (Asked::LatestOffset { partition: id, leader_epoch }
         | Asked::EarliestOffset { partition: id, leader_epoch }) = call.what
         else {
-            unreachable!("the caller looked")
+            unreachable!("the caller passes only ListOffsets calls")
         };
         let retry_at = ctx.now.mono + self.settings.fetch_backoff;
-        let fetcher = self.fetchers.of_call(call).expect("the caller found it");
+        let fetcher = self.fetchers.of_call(call).expect("the caller looked up the fetcher");
         fetcher.busy -= 1;
-        // Its leadership may have changed meanwhile, which began it anew.
+        // A leadership change in the meantime may have reset the fetch state.
         let Some(slot) = fetcher.find(id) else { return };
         if fetcher.get(slot).state != State::Resetting || fetcher.get(slot).leader_epoch != leader_epoch {
             return;
@@ -162,7 +164,7 @@ impl ReplicaManager {
         let result = match call.what {
             Asked::LatestOffset { .. } if leaders < own_end => self.truncate(ctx, ix, leaders),
             Asked::LatestOffset { .. } => {
-                let fetcher = self.fetchers.of_call(call).expect("it is there");
+                let fetcher = self.fetchers.of_call(call).expect("the fetcher was looked up above");
                 fetcher.busy += 1;
                 let what = Asked::EarliestOffset { partition: id, leader_epoch };
                 return self.ask_offset(ctx, FetchCall { what, ..*call });
@@ -175,16 +177,17 @@ impl ReplicaManager {
         }
         let Some(fetcher) = self.fetchers.of_call(call) else { return };
         let Some(slot) = fetcher.find(id) else { return };
-        // Cut to the leader's end it is in sync; otherwise the next answer will tell.
+        // A follower truncated to the leader's end is in sync. Otherwise the next response determines the
+        // lag.
         fetcher.get(slot).lag = matches!(call.what, Asked::LatestOffset { .. }).then_some(0);
         fetcher.resume(slot);
         self.position_moved(call, slot);
     }
 }
 
-/// Where to cut a log whose leader says that the largest epoch not above the follower's latest ends at `leader`
-/// (KIP-279). If the follower does not know that epoch, the cut is only the next step: the next fetch asks with the
-/// epoch below it.
+/// Returns the truncation offset, given the leader's end of the largest epoch not above the follower's latest
+/// (KIP-279). If the follower does not have that epoch, this is an intermediate step, and the next fetch uses
+/// the epoch below it.
 fn truncation_offset(log: &Log, leader: EpochEnd) -> i64 {
     let end = log.log_end_offset();
     let own = log.end_offset_for_epoch(leader.epoch);

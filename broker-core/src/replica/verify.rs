@@ -1,12 +1,12 @@
-//! Transactions are verified with their coordinator before the first batch of one is appended (KIP-890).
+//! Verifies a transaction with its coordinator before its first batch is appended (KIP-890).
 //!
-//! Without this a batch that was long on its way could be appended after its transaction had ended: a transaction that
-//! nobody would ever end, with the last stable offset stuck at its beginning. For producers of transactions of version 2
-//! (Produce 12) the leader adds the partition to the transaction on the way; for older ones it asks whether their
-//! AddPartitionsToTxn came before. What has come back good is worth something only as long as the log's [`Guard`] holds.
+//! Without verification, a delayed batch could be appended after its transaction has ended. That would create
+//! a hanging transaction and block the last stable offset. With transaction version 2 (Produce 12) the leader
+//! also adds the partition to the transaction; for older producers it checks that their AddPartitionsToTxn
+//! came first. A successful verification is valid only as long as the log's `VerificationGuard` is.
 //!
-//! Follows Kafka's `ReplicaManager.handleProduceAppend` and `AddPartitionsToTxnManager`. Kafka collects what is to be
-//! verified while a request to the coordinator is under way; here each has a request of its own.
+//! Follows Kafka's `ReplicaManager.handleProduceAppend` and `AddPartitionsToTxnManager`. Kafka batches
+//! verifications while a request to the coordinator is in flight; here each has its own request.
 
 use alloc::borrow::Cow;
 use alloc::string::{String, ToString};
@@ -32,35 +32,35 @@ use crate::metadata::MetadataImage;
 use crate::mutant::Mutant;
 use crate::net::{Call, CallOutcome, Peer};
 
-/// The version of AddPartitionsToTxn that brokers speak with each other.
+/// The AddPartitionsToTxn version used between brokers.
 const VERSION: i16 = 5;
-/// `add.partitions.to.txn.retry.backoff.ms`: a transaction before this one is about to end.
+/// `add.partitions.to.txn.retry.backoff.ms`: backoff while the previous transaction is completing.
 const RETRY_BACKOFF: Nanos = Nanos::from_millis(20);
-/// `add.partitions.to.txn.retry.backoff.max.ms`: after that the producer hears of it.
+/// `add.partitions.to.txn.retry.backoff.max.ms`: after this time the error is returned to the producer.
 const RETRY_FOR: Nanos = Nanos::from_millis(100);
 
-/// A verification under way.
+/// Identifies an in-flight verification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct VerifyCall(u32);
 
-/// Why a batch is not appended, for its producer.
+/// Error returned to the producer when verification fails.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Refusal {
     pub error: ErrorCode,
     pub message: Option<String>,
 }
 
-/// What verification says of one partition of a request.
+/// Result of the verification for one partition of a request.
 pub(super) type Verdict = Result<Verification, Refusal>;
 
-/// What the version of a request says of its producer.
+/// Capabilities of a producer, derived from the request version (Kafka's `TransactionSupportedOperation`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Supports {
-    /// It knows no TRANSACTION_ABORTABLE.
+    /// Does not understand TRANSACTION_ABORTABLE.
     OldErrors,
-    /// It knows it.
+    /// Understands TRANSACTION_ABORTABLE.
     Abortable,
-    /// Transactions of version 2: its leader adds the partition.
+    /// Transaction version 2: the leader adds the partition to the transaction.
     AddPartition,
 }
 
@@ -76,7 +76,7 @@ struct Transaction {
 /// One partition to be verified.
 #[derive(Clone, Debug)]
 struct Unverified {
-    /// Its place in the request.
+    /// Index of the partition in the request.
     part: usize,
     topic: String,
     index: i32,
@@ -84,7 +84,7 @@ struct Unverified {
     guard: Guard,
 }
 
-/// What waits for the verification of its transaction.
+/// A request that waits for the verification of its transaction.
 #[derive(Clone, Debug)]
 pub(super) struct Verifying {
     transaction: Transaction,
@@ -94,8 +94,8 @@ pub(super) struct Verifying {
 }
 
 impl Verifying {
-    /// A transaction before this one is about to end, and the broker itself asks again when it may have ended. For
-    /// offsets it does not: their producer hears of it, and asks again.
+    /// Returns true if the broker should retry while the previous transaction is completing. Offset commits
+    /// are not retried here: their producer gets the error and retries.
     fn worth_another_try(&self, now: Instant) -> bool {
         self.transaction.supports == Supports::AddPartition
             && matches!(self.waits, Waits::Produce { .. })
@@ -110,16 +110,16 @@ enum Waits {
         parts: Kept,
         verdicts: Vec<Verdict>,
     },
-    /// The group coordinator, with its own number for it.
+    /// An offset commit, with the id that the group coordinator assigned to it.
     Offsets(u64),
 }
 
-/// The transaction of a group's offsets is verified, or refused.
+/// Result of verifying the transaction of an offset commit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OffsetsVerified {
-    /// The number that the group coordinator gave it.
+    /// The id that the group coordinator assigned to the verification.
     pub number: u64,
-    /// With what its offsets may be appended; or the answer to its producer.
+    /// The verification to append the offsets with, or the error for the producer.
     pub result: Result<Verification, ErrorCode>,
 }
 
@@ -171,11 +171,11 @@ impl ReplicaManager {
         self.ask_coordinator(ctx, image, op);
     }
 
-    /// Verifies the transaction of offsets that a group's producer commits to a partition of `__consumer_offsets` that
-    /// this broker leads. `Some` is the answer at once; otherwise it comes by
-    /// [`ReplicaManager::take_offsets_verified`] with the same number. `adds` says that the partition is to be added
-    /// to the transaction (TxnOffsetCommit 5).
-    #[allow(clippy::too_many_arguments, reason = "a transaction, a partition and a number")]
+    /// Verifies the transaction of an offset commit to a partition of `__consumer_offsets` that this broker
+    /// leads. Returns `Some` if the result is known immediately. Otherwise
+    /// [`ReplicaManager::take_offsets_verified`] later returns it with `verification_id`. From
+    /// TxnOffsetCommit `version` 5 on, the partition is also added to the transaction.
+    #[allow(clippy::too_many_arguments, reason = "identifies a transaction, a partition and the verification")]
     pub fn verify_offsets(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -215,7 +215,7 @@ impl ReplicaManager {
         None
     }
 
-    /// What became of the transactions of offsets since the last call.
+    /// Returns the offset commit verifications that completed since the last call.
     pub fn take_offsets_verified(&mut self) -> Vec<OffsetsVerified> {
         core::mem::take(&mut self.offsets_verified)
     }
@@ -225,13 +225,13 @@ impl ReplicaManager {
         ctx.config.node_flag(dynamic, "transaction.partition.verification.enable")
     }
 
-    /// Whether a producer's transaction is a matter for its coordinator. With transactions of version 2 it always is:
-    /// that is how partitions join them, verified or not.
+    /// Returns true if the coordinator must be contacted. With transaction version 2 this is always the case,
+    /// even with verification disabled, because that request adds the partition to the transaction.
     fn asks_coordinator(&self, ctx: &Ctx<'_>, image: &MetadataImage, supports: Supports) -> bool {
         supports == Supports::AddPartition || self.verification_enabled(ctx, image)
     }
 
-    /// What an append must show if the coordinator is not asked about it.
+    /// Returns the verification for an append that needs no request to the coordinator.
     fn required(&self, ctx: &Ctx<'_>, image: &MetadataImage) -> Verification {
         if self.verification_enabled(ctx, image) { Verification::Required } else { Verification::Off }
     }
@@ -270,7 +270,7 @@ impl ReplicaManager {
     }
 
     fn ask_coordinator(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, op: u32) {
-        let verifying = self.purgatory.verifying.get_mut(op).expect("it was just put there");
+        let verifying = self.purgatory.verifying.get_mut(op).expect("the caller inserted the verification");
         let transaction = &verifying.transaction;
         let coordinator = ctx.coordinators.of_transaction(&transaction.id).and_then(|partition| {
             let leader = image.topics.topic_named(TRANSACTION_TOPIC)?.partitions.get(&partition)?.leader;
@@ -304,7 +304,7 @@ impl ReplicaManager {
         ctx.net.call(ctx.now, ctx.out, Peer::Broker(coordinator), &request, VERSION, timeout, call);
     }
 
-    /// The coordinator answered, or did not.
+    /// Handles the outcome of an AddPartitionsToTxn request.
     pub fn handle_verify_outcome(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -335,7 +335,7 @@ impl ReplicaManager {
         self.finish(ctx, image);
     }
 
-    /// Goes on with what waited, or asks once more.
+    /// Resumes the waiting request with the coordinator's results, or schedules a retry.
     fn verified(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -343,7 +343,7 @@ impl ReplicaManager {
         op: u32,
         result_of: &dyn Fn(&str, i32) -> ErrorCode,
     ) {
-        let verifying = self.purgatory.verifying.get_mut(op).expect("it has one outcome");
+        let verifying = self.purgatory.verifying.get_mut(op).expect("a verification is kept until its single outcome");
         let supports = verifying.transaction.supports;
         let results: SmallVec<[ErrorCode; 4]> = (verifying.partitions.iter())
             .map(|one| for_producer(supports, result_of(&one.topic, one.index)))
@@ -353,7 +353,7 @@ impl ReplicaManager {
             self.purgatory.timeouts.insert((ctx.now.mono + RETRY_BACKOFF, Waiting::Verify(op)));
             return;
         }
-        let verifying = self.purgatory.verifying.remove(op).expect("it is there");
+        let verifying = self.purgatory.verifying.remove(op).expect("the verification was looked up above");
         let verifies = self.verification_enabled(ctx, image);
         let granted = |guard| if verifies { Verification::Verified(guard) } else { Verification::Off };
         let outcomes = verifying.partitions.iter().zip(results);
@@ -374,10 +374,10 @@ impl ReplicaManager {
         }
     }
 
-    /// The pause before a verification is asked for again is over. A marker of the transaction before may have come in
-    /// it: what is verified now has guards of its own.
+    /// Retries a verification after its backoff. The previous transaction's marker may have arrived in the
+    /// meantime, so new guards are created.
     pub(super) fn verify_again(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, op: u32) {
-        let mut verifying = self.purgatory.verifying.remove(op).expect("its time-out is taken once");
+        let mut verifying = self.purgatory.verifying.remove(op).expect("a verification is kept until its retry is due");
         let Transaction { producer_id, producer_epoch, supports, .. } = verifying.transaction;
         let (its, bump) = ((producer_id, producer_epoch), supports == Supports::AddPartition);
         let renewed = core::mem::take(&mut verifying.partitions).into_iter().filter_map(|one| {
@@ -403,7 +403,7 @@ fn header_of(records: &Rope) -> Option<BatchHeader> {
     BatchHeader::parse(&head).ok()
 }
 
-/// What the coordinator's answer is to a producer.
+/// Maps the coordinator's error to one that the producer understands.
 fn for_producer(supports: Supports, error: ErrorCode) -> ErrorCode {
     match error {
         ErrorCode::PRODUCER_FENCED => ErrorCode::INVALID_PRODUCER_EPOCH,
@@ -412,8 +412,8 @@ fn for_producer(supports: Supports, error: ErrorCode) -> ErrorCode {
     }
 }
 
-/// Errors that older producers would not retry in the right way become one that they do: NOT_ENOUGH_REPLICAS makes
-/// nobody look for the leader again.
+/// Builds the result for one partition. Errors that older producers would not retry correctly become
+/// NOT_ENOUGH_REPLICAS, which they retry without a metadata refresh.
 fn verdict(supports: Supports, granted: Verification, error: ErrorCode) -> Verdict {
     let message = match error {
         ErrorCode::NONE => return Ok(granted),

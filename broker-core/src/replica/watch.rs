@@ -1,8 +1,8 @@
-//! Fetches that wait, and the partitions that tell them what is new.
+//! Delayed fetches, and the notifications that partitions send to them.
 //!
-//! A set of a session, or of a request that waits, watches its partitions. They mark what changed in it, so that the next
-//! fetch looks at nothing else, and wake the request that waits once there is enough for it. Takes the place of Kafka's
-//! purgatory of `DelayedFetch`.
+//! The context of a session or of a parked request watches its partitions. A partition marks its entry dirty
+//! when it changes, so that the next fetch reads only changed entries, and wakes the parked request once
+//! enough data is available. This replaces Kafka's `DelayedFetch` purgatory.
 
 use wire::ErrorCode;
 use wire::drive::Instant;
@@ -16,9 +16,10 @@ use crate::ctx::Ctx;
 use crate::metadata::MetadataImage;
 
 impl ReplicaManager {
-    // --- who watches what
+    // --- watchers
 
-    /// Where an entry's partition is; the sets of sessions remember it and are told of its changes.
+    /// Resolves an entry's partition. A watching context caches the result and is notified of the partition's
+    /// changes.
     #[inline(never)]
     pub(super) fn locate_entry(
         &mut self,
@@ -49,7 +50,7 @@ impl ReplicaManager {
         self.table.get_mut(ix).watchers.push((at, entry));
     }
 
-    /// Lets partitions tell the set of changes from now on.
+    /// Registers the context as a watcher of all its partitions.
     #[inline(never)]
     pub(super) fn watch_all(&mut self, at: SetIx) {
         if core::mem::replace(&mut self.sets.get_mut(at).watching, true) {
@@ -63,10 +64,10 @@ impl ReplicaManager {
         }
     }
 
-    /// Records the fetches of a follower since this entry was last looked at: each found nothing new.
+    /// Records the follower's fetches since this entry was last read, none of which found new data.
     ///
-    /// While an entry is clean the follower's position, the leader's log end and the ISR stand still, so that all its
-    /// fetches amount to the latest one.
+    /// While an entry is clean, the follower's position, the leader's log end offset and the ISR do not
+    /// change, so recording the latest fetch is equivalent to recording all of them.
     pub(super) fn settle_follower(&mut self, at: SetIx, entry: u32) {
         let set = self.sets.get(at);
         let (Some(follower), e) = (set.follower, set.entry(entry)) else { return };
@@ -83,7 +84,7 @@ impl ReplicaManager {
         state.fetched(fetch_offset, log_start, fetched_at, fetch_offset, follower.broker_epoch);
     }
 
-    /// Something changes for an entry: it is looked at with the next answer.
+    /// Marks an entry dirty, so that the next response reads it.
     #[inline(always)]
     fn touch(&mut self, at: SetIx, entry: u32) -> &mut FetchSet {
         if !self.sets.get(at).is_dirty(entry) {
@@ -107,28 +108,28 @@ impl ReplicaManager {
             (entry.available, entry.withheld) = (read.records.len(), read.withheld);
             set.accumulated += read.records.len();
         }
-        assert!(set.parked.is_none(), "one request of a session at a time");
+        assert!(set.parked.is_none(), "a fetch context can park only one request");
         set.parked = Some(op);
         self.purgatory.timeouts.insert((op.deadline, Waiting::Fetch(at)));
     }
 
-    /// Takes the request that waits, if one does.
+    /// Takes the parked request, if any.
     #[inline(always)]
     pub(super) fn unpark(&mut self, at: SetIx) -> Option<FetchOp> {
         let op = self.sets.get_mut(at).parked.take()?;
         let was_there = self.purgatory.timeouts.remove(&(op.deadline, Waiting::Fetch(at)));
-        assert!(was_there, "a waiting request has a time-out");
+        assert!(was_there, "a parked fetch must have a registered timeout");
         Some(op)
     }
 
-    /// Answers a request that waited, with whatever there is.
+    /// Completes a parked request with the data that is available.
     pub(super) fn complete_fetch(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, at: SetIx) {
         let Some(op) = self.unpark(at) else { return };
         let reads = self.read_set(ctx, image, at, &op, true);
         self.answer_fetch(ctx, image, at, op, reads);
     }
 
-    /// Answers every waiting request that something new was found for.
+    /// Completes all parked requests that have been woken.
     #[inline(always)]
     pub(super) fn complete_ready(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage) {
         while let Some(at) = self.ready.pop_front() {
@@ -137,14 +138,14 @@ impl ReplicaManager {
         }
     }
 
-    /// Ends a set: what waits is answered, and nobody watches for it any more.
+    /// Closes a context: completes its parked request and unregisters its watchers.
     #[inline(never)]
     pub(super) fn end_set(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, at: SetIx) {
         self.sets.uncache(at);
         match self.unpark(at) {
             Some(op) => {
                 let reads = self.read_set(ctx, image, at, &op, true);
-                // A set without a session goes with its answer.
+                // A context without a session is dropped when its response is sent.
                 self.answer_fetch(ctx, image, at, op, reads);
             }
             None => self.drop_set(at),
@@ -159,15 +160,16 @@ impl ReplicaManager {
             self.table.get_mut(ix).unwatch(at, entry);
         }
         let set = self.sets.remove(at);
-        assert!(set.parked.is_none(), "a request that waits is answered before its set goes");
+        assert!(set.parked.is_none(), "a parked fetch must be completed before its context is dropped");
         if set.ready {
             self.ready.retain(|ready| *ready != at);
         }
     }
 
-    // --- what partitions tell
+    // --- notifications from partitions
 
-    /// The log of a leader grows by `bytes`; called before its log end offset is used for anything else.
+    /// Notifies follower fetches that a leader's log grew by `bytes`. Must be called before the new log end
+    /// offset is used for anything else.
     pub(super) fn notify_appended(&mut self, now: Instant, ix: PartitionIx, bytes: usize, rolled: bool) {
         let listed = self.table.get(ix).throttled.leader;
         for i in 0..self.table.get(ix).watchers.len() {
@@ -195,7 +197,8 @@ impl ReplicaManager {
         }
     }
 
-    /// The high watermark moved: consumers may read on, and followers must be told with their next fetch.
+    /// Notifies watchers of a new high watermark: consumers can read further, and followers receive it with
+    /// their next fetch.
     pub(super) fn notify_high_watermark(&mut self, ctx: &mut Ctx<'_>, ix: PartitionIx) {
         for i in 0..self.table.get(ix).watchers.len() {
             let (at, entry) = self.table.get(ix).watchers[i];
@@ -231,8 +234,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Something else changed: leadership, an epoch, the log start, a truncation. With `wake` waiting requests are
-    /// answered, since what they were promised no longer holds.
+    /// Notifies watchers of any other change: leadership, epoch, log start offset or truncation. With `wake`,
+    /// parked requests are completed because their preconditions no longer hold.
     pub(super) fn notify_changed(&mut self, ix: PartitionIx, wake: bool) {
         for i in 0..self.table.get(ix).watchers.len() {
             let (at, entry) = self.table.get(ix).watchers[i];
@@ -243,7 +246,7 @@ impl ReplicaManager {
         }
     }
 
-    /// The partition leaves this broker: its watchers must look it up again.
+    /// Detaches the watchers of a partition that leaves this broker, so that they resolve it again.
     pub(super) fn detach_watchers(&mut self, ix: PartitionIx) {
         self.notify_changed(ix, true);
         for (at, entry) in core::mem::take(&mut self.table.get_mut(ix).watchers) {

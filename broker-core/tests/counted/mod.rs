@@ -1,8 +1,8 @@
-//! Two brokers at one moment, and what they allocate for a request: for the benchmark and the test of that.
+//! Counts the allocations of two brokers per request, for the allocation benchmark and test.
 //!
-//! The lab of the node's own tests brings a cluster up. Then the leader and the follower are taken out of it, as values,
-//! and are handed frames one by one. Only what `Node::handle` allocates counts, with every event told, as in the
-//! simulated world; the bytes of frames are made outside.
+//! The node's test harness starts a cluster. The leader and the follower are then copied out of it and fed
+//! frames one at a time. Only allocations in `Node::handle` count, with all events enabled as in the
+//! simulator. Frame bytes are allocated outside.
 
 #[allow(dead_code, reason = "the node's tests use all of it")]
 #[path = "../../src/node/tests/lab.rs"]
@@ -25,20 +25,20 @@ use wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig
 use wire::messages::*;
 use wire::{Compression, Message, Reader, Request, Rope, Uuid};
 
-/// As many partitions as a request names at most.
+/// Maximum number of partitions in a request.
 pub const PARTITIONS: i32 = 1_000;
-/// Each request is made so often: the median leaves out what grows by doubling.
+/// Repetitions of each request. Taking the median excludes growth by doubling.
 const TIMES: usize = 5;
 const PRODUCER: i64 = 7;
 const TIMESTAMP: i64 = 1_795_209_600_000;
 const TRANSACTIONAL_ID: &str = "shop";
 
-/// How a batch is made and where it goes.
+/// Encoding and destination of a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Kind {
-    /// In words.
+    /// Label in the output.
     pub name: &'static str,
-    /// The topic; `pressed` has a compression of its own.
+    /// The topic `pressed` has its own `compression.type`.
     pub topic: &'static str,
     /// The producer's compression.
     pub compression: Compression,
@@ -50,7 +50,7 @@ const fn kind(name: &'static str, topic: &'static str, compression: Compression,
     Kind { name, topic, compression, headers }
 }
 
-/// The ways in which a batch takes another path.
+/// One kind of batch for each code path.
 pub const KINDS: [Kind; 7] = [
     kind("uncompressed", "plain", Compression::None, false),
     kind("with headers", "plain", Compression::None, true),
@@ -64,35 +64,33 @@ pub const KINDS: [Kind; 7] = [
 /// Allocations of one step.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Spent {
-    /// How many.
     pub count: u64,
-    /// How many bytes.
     pub bytes: u64,
 }
 
-/// What a batch costs on its way.
+/// Allocations at each stage of a batch's path.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Way {
-    /// The leader takes the Produce request, and hands the batch to the follower's Fetch that waits.
+    /// The leader handles the Produce request and sends the batch to the follower's delayed Fetch.
     pub produce: Spent,
-    /// The follower takes the answer, appends, and fetches again.
+    /// The follower handles the response, appends, and fetches again.
     pub follower: Spent,
-    /// The leader takes that Fetch: the batch is committed, the producer answered, and the follower told.
+    /// The leader handles that Fetch, commits the batch, and responds to the producer and the follower.
     pub commit: Spent,
-    /// The leader answers a consumer's Fetch.
+    /// The leader responds to a consumer's Fetch.
     pub consume: Spent,
 }
 
-/// What requests about offsets cost.
+/// Allocations at each stage of an offset request.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct OffsetsWay {
-    /// The leader takes the request, and hands the batch to the follower.
+    /// The leader handles the request and sends the batch to the follower.
     pub request: Spent,
-    /// The leader hears that the follower has it, and answers.
+    /// The leader handles the follower's next Fetch and responds.
     pub commit: Spent,
 }
 
-/// A cluster in which everything is ready.
+/// A running cluster with topics and an open transaction.
 pub struct Cluster {
     lab: Lab,
     producer: (i64, i16),
@@ -104,12 +102,12 @@ struct Broker {
     out: Outputs,
 }
 
-/// The leader of a partition and its follower, out of the lab.
+/// A partition's leader and follower, copied out of the test cluster.
 struct Pair {
     now: Now,
     /// The leader, then the follower.
     brokers: [Broker; 2],
-    /// The connections between them: each end, and the other.
+    /// Maps each end of a connection between the two brokers to the other end.
     links: SortedMap<(usize, ConnId), (usize, ConnId)>,
     client: ConnId,
     sequence: i32,
@@ -117,7 +115,7 @@ struct Pair {
 }
 
 impl Cluster {
-    /// Two brokers, a controller, the topics, and a transaction that is open.
+    /// Starts two brokers and a controller, creates the topics, and opens a transaction.
     pub fn new() -> Cluster {
         let mut lab = Lab::new(2, 1, &[]);
         lab.start_all();
@@ -154,15 +152,16 @@ impl Cluster {
 
     fn leader(&self, topic: &str) -> &'static str {
         let image = self.lab.node("broker-1").image();
-        let leader = image.topics.topic_named(topic).expect("it was made").partitions[&0].leader;
+        let leader = image.topics.topic_named(topic).expect("the topic was created").partitions[&0].leader;
         if leader == 1 { "broker-1" } else { "broker-2" }
     }
 
     fn id_of(&self, topic: &str) -> Uuid {
-        self.lab.node("broker-1").image().topics.topic_named(topic).expect("it was made").id
+        self.lab.node("broker-1").image().topics.topic_named(topic).expect("the topic was created").id
     }
 
-    /// A producer id, and a first commit in a transaction, which its coordinator has to be asked about.
+    /// Gets a producer id and makes a first transactional commit, which requires verification with the
+    /// coordinator.
     fn begin_transaction(&mut self) {
         let coordinator = self.leader("__transaction_state");
         let request = InitProducerIdRequest {
@@ -181,7 +180,7 @@ impl Cluster {
         });
     }
 
-    /// Asks until there is an answer.
+    /// Retries a request until `inspect` accepts its response.
     fn patiently<'a, R: Request<'a>, T>(
         &mut self,
         to: &str,
@@ -199,9 +198,9 @@ impl Cluster {
         panic!("{} is not answered", R::NAME);
     }
 
-    // --- what is counted
+    // --- measurements
 
-    /// A batch of so many records, from the producer to the follower and to a consumer.
+    /// Measures a batch of `records` records on its path from the producer to the follower and a consumer.
     pub fn batch(&mut self, kind: &Kind, records: i32) -> Way {
         let topic = self.id_of(kind.topic);
         let mut pair = self.pair(kind.topic, |pair| pair.produce(topic, kind, 1));
@@ -212,7 +211,7 @@ impl Cluster {
         })
     }
 
-    /// An OffsetCommit of so many partitions, each with this beside its offset.
+    /// Measures an OffsetCommit of `partitions` partitions, each with this metadata.
     pub fn offset_commit(&mut self, partitions: i32, metadata: &'static str) -> OffsetsWay {
         let mut request = self.offset_commit_request(partitions);
         for partition in &mut request.topics[0].partitions {
@@ -234,7 +233,7 @@ impl Cluster {
         })
     }
 
-    /// A TxnOffsetCommit of so many partitions, in a transaction that is open.
+    /// Measures a TxnOffsetCommit of `partitions` partitions in an open transaction.
     pub fn txn_commit(&mut self, partitions: i32) -> OffsetsWay {
         let request = self.txn_offset_commit(partitions);
         let accepted = |r: TxnOffsetCommitResponse<'_>| {
@@ -246,7 +245,7 @@ impl Cluster {
         median(|_| pair.ask(5, &request, accepted).map(|(way, _)| way))
     }
 
-    /// An OffsetFetch of so many partitions that have offsets.
+    /// Measures an OffsetFetch of `partitions` partitions that have committed offsets.
     pub fn offset_fetch(&mut self, partitions: i32) -> OffsetsWay {
         let commit = self.offset_commit_request(partitions);
         let request = OffsetFetchRequest {
@@ -314,8 +313,8 @@ impl Cluster {
         }
     }
 
-    /// The pair of a topic, at a moment at which the follower's Fetch waits at the leader: then a first request is
-    /// answered without time going on.
+    /// Returns a topic's leader and follower at a moment when the follower's Fetch is parked at the leader,
+    /// so that a first request completes without time advancing.
     fn pair<T>(&mut self, topic: &str, first: impl Fn(&mut Pair) -> Option<T>) -> Pair {
         let leader = self.leader(topic);
         let client = self.lab.dial(leader, Listener::Broker).at_node();
@@ -329,7 +328,7 @@ impl Cluster {
         panic!("the follower of {topic} never waits");
     }
 
-    /// Leader and follower as they are now.
+    /// Copies the leader and the follower in their current state.
     fn taken_out(&mut self, leader: &'static str, client: ConnId) -> Pair {
         let names = if leader == "broker-1" { ["broker-1", "broker-2"] } else { ["broker-2", "broker-1"] };
         let who = |name: &str| names.iter().position(|n| *n == name);
@@ -346,7 +345,7 @@ impl Cluster {
 }
 
 impl Pair {
-    /// Produces a batch that is answered once both have it.
+    /// Produces a batch with acks=all.
     fn produce(&mut self, topic: Uuid, kind: &Kind, records: i32) -> Option<Way> {
         let batch = batch(kind, records, self.sequence);
         self.sequence += records;
@@ -371,7 +370,7 @@ impl Pair {
         Some(Way { produce: steps.request, follower: steps.follower, commit: steps.after, ..Way::default() })
     }
 
-    /// Fetches the last so many records, which are one batch.
+    /// Fetches the last `records` records, which form one batch.
     fn consume(&mut self, topic: Uuid, records: i32) -> Spent {
         let partition = fetch_request::FetchPartition {
             partition: 0,
@@ -393,15 +392,15 @@ impl Pair {
             ..Default::default()
         };
         let look = |r: FetchResponse<'_>| {
-            let fetched = r.responses[0].partitions[0].records.clone().expect("there is a batch");
-            Batch::parse(&fetched).expect("a whole batch").header.record_count
+            let fetched = r.responses[0].partitions[0].records.clone().expect("the response has records");
+            Batch::parse(&fetched).expect("the records are one complete batch").header.record_count
         };
-        let (steps, count) = self.exchange(17, &request, look).expect("it does not wait");
+        let (steps, count) = self.exchange(17, &request, look).expect("the fetch completes immediately");
         assert_eq!(count, records);
         steps.request
     }
 
-    /// Asks the leader about offsets.
+    /// Sends an offset request to the leader.
     fn ask<'a, R: Request<'a>, T>(
         &mut self,
         version: i16,
@@ -412,14 +411,15 @@ impl Pair {
         Some((OffsetsWay { request: steps.request, commit: steps.after }, found))
     }
 
-    /// Sends a request, and carries frames between the two until both are silent. Nothing if that gave no answer.
+    /// Sends a request and relays frames between the two brokers until both are idle. Returns `None` if there
+    /// was no response.
     fn exchange<'a, R: Request<'a>, T>(
         &mut self,
         version: i16,
         request: &R,
         look: impl Fn(R::Response<'_>) -> T,
     ) -> Option<(Steps, T)> {
-        let frame = encode_request(version, 1, Some("test"), request).expect("it can be said");
+        let frame = encode_request(version, 1, Some("test"), request).expect("the request can be encoded");
         let mut steps = Steps::default();
         let mut answer = None;
         let mut queue = VecDeque::from([(0, self.client, frame)]);
@@ -444,11 +444,11 @@ impl Pair {
         let answer = answer?;
         let answer = answer.slice(4, answer.len() - 4);
         let mut reader = Reader::new(&answer);
-        ResponseHeader::decode(&mut reader, R::KEY, version).expect("a header");
-        Some((steps, look(R::Response::decode(&mut reader, version).expect("an answer"))))
+        ResponseHeader::decode(&mut reader, R::KEY, version).expect("the response has a valid header");
+        Some((steps, look(R::Response::decode(&mut reader, version).expect("the response can be decoded"))))
     }
 
-    /// What a broker allocates for an input, and for what it synced by it.
+    /// Returns a broker's allocations for an input and for the syncs that it triggers.
     fn give(&mut self, who: usize, input: Input) -> Spent {
         let Pair { now, brokers, .. } = self;
         let Broker { node, disk, out } = &mut brokers[who];
@@ -461,7 +461,7 @@ impl Pair {
     }
 }
 
-/// What the frames of an exchange cost.
+/// Allocations at each stage of an exchange.
 #[derive(Clone, Copy, Default)]
 struct Steps {
     request: Spent,
@@ -476,15 +476,15 @@ impl Spent {
     }
 }
 
-/// What `work` allocates.
+/// Returns the allocations made by `work`.
 fn counted(work: impl FnOnce()) -> Spent {
     let info = measure(work);
     Spent { count: info.count_total, bytes: info.bytes_total }
 }
 
-/// Field by field the median of some runs.
+/// Returns the median of several runs for each field.
 fn median<W: Fields>(mut run: impl FnMut(usize) -> Option<W>) -> W {
-    let mut runs: Vec<W> = (0..TIMES).map(|i| run(i).expect("both were ready")).collect();
+    let mut runs: Vec<W> = (0..TIMES).map(|i| run(i).expect("both brokers are ready for the request")).collect();
     let mut all = W::default();
     for field in 0..W::COUNT {
         runs.sort_by_key(|way| way.clone().field(field).count);
@@ -528,5 +528,5 @@ fn batch(kind: &Kind, records: i32, base_sequence: i32) -> Rope {
         base_sequence,
         ..Default::default()
     };
-    Rope::from(builder.finish(&StdCodecs, &options).expect("it fits"))
+    Rope::from(builder.finish(&StdCodecs, &options).expect("the batch is within the size limit"))
 }

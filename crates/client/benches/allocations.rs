@@ -1,18 +1,19 @@
-//! How often a producer and a consumer allocate over their life, by the number of records: `cargo bench -p
-//! highwater-client --bench allocations`. Nothing here is timed; `tests/allocations.rs` fails if a record costs one.
+//! Counts the allocations of a producer and a consumer over their lifetime, by number of records: `cargo
+//! bench -p highwater-client --bench allocations`. Nothing is timed; `tests/allocations.rs` fails if there is
+//! an allocation per record.
 
 extern crate alloc;
 
 #[path = "../tests/counted/mod.rs"]
 mod counted;
 
-// What the scripted cluster of the crate's tests knows as its own crate.
+// The crate's scripted test cluster refers to these modules through `crate::`.
 use client::{Rng, backoff, event, io};
 use counted::{Life, consume, produce};
 
 const RECORDS: [u64; 3] = [1, 100, 10_000];
 
-/// The life of a client with so many records.
+/// Counts the allocations of a client that handles the given number of records.
 type Count = fn(u64) -> Life;
 
 fn main() {

@@ -1,6 +1,7 @@
-//! What the clients of the reference failover cost: a producer of 1,000 messages a second of 100 bytes and a consumer
-//! of what it makes, for 60 virtual seconds, against a broker that does next to nothing. Printed beside the time that
-//! building and reading the same batches takes by itself, as a ratio measured in the same run.
+//! Measures the cost of the clients of the reference failover: a producer of 1,000 messages per second of 100
+//! bytes each and a consumer of those messages, for 60 virtual seconds, against a minimal broker. The result
+//! is printed beside the time needed just to build and read the same batches, as a ratio measured in the same
+//! run.
 #![expect(clippy::disallowed_types, clippy::disallowed_methods, reason = "a benchmark measures real time")]
 
 use std::borrow::Cow;
@@ -41,7 +42,7 @@ struct Broker {
     offsets: Vec<i64>,
     data: Vec<(i64, Rope)>,
     answers: VecDeque<(Instant, Input)>,
-    /// A fetch that waits: its connection, version and correlation id.
+    /// The parked fetch: connection, version and correlation id.
     parked: Option<(ConnId, i16, i32)>,
     time: Duration,
 }
@@ -149,7 +150,7 @@ impl Broker {
         self.answer(now, conn, ApiKey::Produce, version, id, &response);
     }
 
-    /// Answers a waiting fetch of partition 0 as soon as there is something.
+    /// Responds to a parked fetch of partition 0 as soon as there is data.
     fn serve(&mut self, now: Instant) {
         if self.data.is_empty() || self.parked.is_none() {
             return;
@@ -196,7 +197,7 @@ fn metadata() -> MetadataResponse<'static> {
     }
 }
 
-/// Runs a process for the whole time; what it took, and how many inputs.
+/// Runs a process for the whole duration. Returns the elapsed time and the number of inputs.
 fn run(
     mut process: Process,
     broker: &mut Broker,
@@ -283,7 +284,7 @@ fn batch(first: i64, count: i64) -> Rope {
     Rope::from(builder.finish(&StdCodecs, &options).unwrap())
 }
 
-/// Building the same batches without a client.
+/// Measures building the same batches without a client.
 fn bare_batches() -> Duration {
     let value = [b' '; 100];
     let began = Clock::now();

@@ -1,4 +1,4 @@
-//! Exponential backoff with jitter, as Kafka's `ExponentialBackoff` has it (KIP-580).
+//! Exponential backoff with jitter, like Kafka's `ExponentialBackoff` (KIP-580).
 
 use rand_core::{Rng as _, SeedableRng as _};
 use wire::drive::Nanos;
@@ -8,26 +8,24 @@ use crate::Rng;
 /// `initial × 2^attempts`, at most `max`, with ±20 % of jitter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Backoff {
-    /// Before the first retry.
+    /// Delay before the first retry.
     pub initial: Nanos,
-    /// The upper bound.
     pub max: Nanos,
 }
 
 impl Backoff {
-    /// The jitter of a term, in per mille of it.
+    /// Jitter in thousandths of the delay.
     const JITTER: u64 = 200;
-    /// Doubling further would overflow for no use: every bound is long reached.
+    /// Caps the exponent to avoid overflow; any `max` is reached long before.
     const MAX_DOUBLINGS: u32 = 30;
 
-    /// From milliseconds.
     pub const fn from_millis(initial: u64, max: u64) -> Backoff {
         Backoff { initial: Nanos::from_millis(initial), max: Nanos::from_millis(max) }
     }
 
-    /// How long to wait after so many attempts in a row have failed, beginning with 0.
+    /// Returns the delay after `attempts` consecutive failures, counted from 0.
     ///
-    /// As in Kafka, the jitter of the last steps is cut at `max`, and a backoff that cannot grow has none.
+    /// As in Kafka, the jittered delay is capped at `max`, and a backoff that cannot grow has no jitter.
     pub fn after(self, attempts: u32, rng: &mut Rng) -> Nanos {
         if self.initial.0 >= self.max.0 {
             return self.initial;
@@ -39,12 +37,13 @@ impl Backoff {
     }
 }
 
-/// A number below `bound`, which is not zero. The bias of the remainder is below 2^-32 for what this crate asks.
+/// Returns a random number in `0..bound`; `bound` must not be zero. The modulo bias is below 2^-32 for this
+/// crate's bounds.
 pub fn below(rng: &mut Rng, bound: u64) -> u64 {
     rng.next_u64() % bound
 }
 
-/// A generator of its own for another purpose, so that the two do not disturb one another.
+/// Derives an independent generator, so that draws from one do not affect the other.
 pub fn fork(rng: &mut Rng) -> Rng {
     let mut seed = [0; 32];
     rng.fill_bytes(&mut seed);

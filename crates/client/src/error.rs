@@ -1,4 +1,4 @@
-//! What a caller of a client is told when something fails: Kafka's exception, its error code and its text.
+//! Errors that clients return to their callers: Kafka's exception class, error code and message.
 
 use alloc::boxed::Box;
 use alloc::string::{String, ToString};
@@ -13,16 +13,14 @@ const ILLEGAL_STATE: &str = "java.lang.IllegalStateException";
 pub struct ClientError {
     /// The error code to which Kafka maps the exception.
     pub code: ErrorCode,
-    /// The full name of the exception's class.
+    /// Fully qualified class name of the exception.
     pub class: &'static str,
-    /// Its message.
     pub message: String,
-    /// The exception that caused it.
     pub cause: Option<Box<ClientError>>,
 }
 
 impl ClientError {
-    /// The exception of an error code, with the text that the response gave, or else Kafka's own.
+    /// Creates the exception for an error code, with the response's message or else Kafka's default.
     pub fn from_code(code: ErrorCode, message: Option<&str>) -> ClientError {
         let message = message.filter(|text| !text.is_empty()).unwrap_or_else(|| code.message());
         ClientError { code, class: code.exception(), message: message.to_string(), cause: None }
@@ -60,12 +58,12 @@ impl ClientError {
         }
     }
 
-    /// `java.lang.IllegalStateException`: not now.
+    /// `java.lang.IllegalStateException`.
     pub fn illegal_state(message: impl Into<String>) -> ClientError {
         ClientError { class: ILLEGAL_STATE, ..ClientError::kafka(message) }
     }
 
-    /// `java.lang.IllegalArgumentException`: the caller asked for what cannot be.
+    /// `java.lang.IllegalArgumentException`.
     pub fn illegal_argument(message: impl Into<String>) -> ClientError {
         ClientError {
             code: ErrorCode::INVALID_REQUEST,
@@ -75,7 +73,7 @@ impl ClientError {
         }
     }
 
-    /// The same, caused by another.
+    /// Attaches a cause.
     pub fn caused_by(mut self, cause: ClientError) -> ClientError {
         self.cause = Some(Box::new(cause));
         self
@@ -86,7 +84,7 @@ impl ClientError {
         self.class == ILLEGAL_STATE
     }
 
-    /// The class without its package.
+    /// Returns the class name without its package.
     pub fn class_simple(&self) -> &'static str {
         self.class.rsplit('.').next().unwrap_or(self.class)
     }

@@ -1,15 +1,17 @@
-//! What goes into a client process and what comes out: the contract between the clients and their driver.
+//! Inputs and outputs of a client process: the contract between the clients and their driver.
 //!
-//! The loop of a driver, for one process:
+//! A driver runs this loop for each process:
 //!
-//! 1. Build a [`Process`] for this incarnation, hand it [`Input::Start`].
-//! 2. Take the next input: a connection's news, a frame, standard input, or a timer when `process.deadline()` is due.
-//! 3. `process.handle(now, input, codecs, &mut outputs)`. It is total: bad bytes close a connection.
-//! 4. Carry out the outputs in their order.
+//! 1. Build a [`Process`] for this incarnation and pass it [`Input::Start`].
+//! 2. Take the next input: a connection event, a frame, standard input, or a timer when `process.deadline()`
+//!    is due.
+//! 3. Call `process.handle(now, input, codecs, &mut outputs)`. It cannot fail: malformed bytes close the
+//!    connection.
+//! 4. Execute the outputs in order.
 //! 5. Go to 2, until [`Output::Exit`].
 //!
-//! SIGTERM is [`Input::Stop`]: the process closes its client as a Java application with a shutdown hook does, then
-//! exits. kill -9 is nothing but dropping the process.
+//! SIGTERM is [`Input::Stop`]: the process closes its client like a Java application with a shutdown hook,
+//! then exits. For kill -9, simply drop the process.
 
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -22,81 +24,71 @@ use crate::command::CommandProcess;
 use crate::event::ClientEvent;
 use crate::workload::{AdminClient, ConsumerClient, ProducerClient, ReaderClient, TransactionalClient};
 
-/// What happens to a client process.
+/// An input to a client process.
 #[derive(Clone, Debug)]
 pub enum Input {
-    /// The process begins. Comes once, first.
+    /// The process starts. Always the first input, and sent only once.
     Start,
-    /// A connection that the process asked for stands.
+    /// A requested connection was established.
     Connected {
         /// The id that the `Connect` output carried.
         conn: ConnId,
     },
-    /// A connection that the process asked for could not be made. The id is dead.
+    /// A requested connection could not be established. The id is no longer valid.
     ConnectFailed {
         /// The id that the `Connect` output carried.
         conn: ConnId,
-        /// Why.
         why: ConnError,
     },
-    /// One whole frame, without its four bytes of size.
+    /// One complete frame, without its four-byte size prefix.
     Frame {
-        /// Its connection.
         conn: ConnId,
-        /// The payload.
         frame: Rope,
     },
-    /// A connection is gone. The id is dead.
+    /// A connection was closed. The id is no longer valid.
     Closed {
-        /// The connection.
         conn: ConnId,
-        /// Why.
         why: ConnError,
     },
     /// `Process::deadline` is due.
     Timer,
-    /// SIGTERM: close in an orderly way, then say [`Output::Exit`].
+    /// SIGTERM: close gracefully, then emit [`Output::Exit`].
     Stop,
-    /// Bytes of standard input, cut anywhere.
+    /// Bytes of standard input, split at arbitrary points.
     Stdin {
-        /// The bytes.
         bytes: Bytes,
     },
-    /// Standard input is at its end.
+    /// End of standard input.
     StdinClosed,
 }
 
-/// What a client process wants done.
+/// An action that a client process requests from its driver.
 #[derive(Clone, Debug)]
 pub enum Output {
-    /// Make a connection.
+    /// Open a connection.
     Connect {
-        /// Its id, taken from the driver's counter in [`Outputs`].
+        /// Id of the new connection, taken from the driver's counter in [`Outputs`].
         conn: ConnId,
-        /// Where to.
         to: Endpoint,
     },
     /// Send a frame, size prefix included.
     Send {
-        /// On this connection.
         conn: ConnId,
         /// Prefix and payload.
         frame: Rope,
     },
-    /// Close a connection at once; what was received on it and not delivered yet is dropped. The id is dead.
+    /// Close a connection immediately, dropping received data that was not delivered yet. The id is no longer
+    /// valid.
     Close {
-        /// The connection.
         conn: ConnId,
     },
-    /// Something that matters happened.
     Event(ClientEvent),
     /// Text for standard output.
     Stdout(String),
     /// Text for standard error.
     Stderr(String),
-    /// The process ends. Nothing comes after it.
+    /// The process exits. Always the last output.
     Exit {
-        /// The exit status.
         code: i32,
     },
 }
@@ -110,7 +102,7 @@ impl From<ClientEvent> for Output {
     }
 }
 
-/// One client process. Cloning it clones all it knows.
+/// A client process. A clone has all of its state.
 #[derive(Clone)]
 pub enum Process {
     /// A scenario's producer.
@@ -119,16 +111,16 @@ pub enum Process {
     Consumer(Box<ConsumerClient>),
     /// A scenario's program that consumes, transforms and produces.
     Transactional(Box<TransactionalClient>),
-    /// Reads partitions from their start to what their end was, then exits.
+    /// Reads partitions from the start to the end offsets found at startup, then exits.
     Reader(Box<ReaderClient>),
     /// A `kafka-*` command.
     Command(Box<CommandProcess>),
-    /// A command again and again.
+    /// Runs a command repeatedly.
     Admin(Box<AdminClient>),
 }
 
 impl Process {
-    /// Takes one input. See the module's documentation for the loop.
+    /// Handles one input. See the module documentation for the loop.
     #[inline]
     pub fn handle(&mut self, now: Now, input: Input, codecs: &dyn Codecs, out: &mut Outputs) {
         match self {
@@ -141,7 +133,8 @@ impl Process {
         }
     }
 
-    /// Whether it has use for more standard input now. A driver that reads for it waits meanwhile, as a pipe does.
+    /// Returns true if the process can accept more standard input now. Otherwise the driver applies
+    /// backpressure, like a pipe.
     pub fn takes_input(&self) -> bool {
         match self {
             Process::Command(process) => process.takes_input(),
@@ -149,7 +142,7 @@ impl Process {
         }
     }
 
-    /// When to call `handle` with [`Input::Timer`]. O(1).
+    /// Returns the time at which to call `handle` with [`Input::Timer`]. O(1).
     #[inline]
     pub fn deadline(&self) -> Option<Instant> {
         match self {

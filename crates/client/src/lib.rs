@@ -1,8 +1,8 @@
 //! Kafka's producer, consumer, admin client and command-line tools as state machines.
 //!
-//! They know no clock, socket or thread: a driver hands them inputs with their time and carries out the outputs
-//! (see [`io`]). In the simulated world the frames that leave here are the frames that a Java client would send, in
-//! the order and with the time-outs, backoffs and defaults of Kafka 4.3.
+//! The clients use no clock, socket or thread: a driver passes them timestamped inputs and executes their
+//! outputs (see [`io`]). They send the frames that a Java client would send, in the same order and with the
+//! timeouts, backoffs and defaults of Kafka 4.3.
 #![no_std]
 extern crate alloc;
 
@@ -26,5 +26,5 @@ pub use event::{ClientEvent, Fate, Made, MessageId, Polled, PolledRecord, ResetR
 pub use io::{Input, Output, Outputs, Process};
 pub use net::NO_BOOTSTRAP;
 
-/// The only randomness of a client: handed to it, one for each process and incarnation.
+/// A client's only source of randomness. The driver supplies one per process and incarnation.
 pub type Rng = rand_chacha::ChaCha8Rng;

@@ -1,7 +1,8 @@
-//! Mutants of clients: bugs behind switches, so that checkers can be seen to find them.
+//! Client mutants: switchable bugs that demonstrate that the checkers detect them.
 //!
-//! A client of a scenario has the set in its [`CommonConfig`](crate::config::CommonConfig); a build without the feature
-//! `mutants` has none of this code. The final reader of a run has none either: the checkers take its word.
+//! A scenario's client has the set in its [`CommonConfig`](crate::config::CommonConfig); a build without the
+//! feature `mutants` contains none of this code. The final reader of a run never has mutants, because the
+//! checkers trust what it reads.
 
 wire::mutants! {
     /// A bug that can be switched on.
@@ -9,13 +10,13 @@ wire::mutants! {
     /// The bugs that are switched on in a client.
     pub struct Mutants;
 
-    /// A batch that is sent again bears a new sequence number: the leader does not know it again.
+    /// A retried batch gets a new sequence number, so the leader does not recognize it as a duplicate.
     NewSequenceOnRetry = "new-sequence-on-retry", "a slip";
-    /// A consumer of committed transactions hands out those that it was told were aborted.
+    /// A read_committed consumer returns records of transactions that the broker reported as aborted.
     AbortedNotFiltered = "aborted-not-filtered", "a slip";
-    /// A consumer goes on at its offset when another leader's epoch begins, and does not ask whether that leader has what it
-    /// has read.
+    /// After a leader epoch change, a consumer continues at its offset without checking whether the new
+    /// leader's log was truncated.
     PositionNotValidated = "position-not-validated", "KIP-320, Kafka up to 2.0";
-    /// The leader of a group gives one partition to two members.
+    /// The group leader assigns one partition to two members.
     PartitionGivenTwice = "partition-given-twice", "a slip";
 }

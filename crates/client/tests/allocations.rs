@@ -1,17 +1,18 @@
-//! What a producer or a consumer allocates does not depend on the number of records, but on that of batches and polls.
+//! Tests that the allocations of a producer or consumer depend on the number of batches and polls, not of
+//! records.
 
 extern crate alloc;
 
 mod counted;
 
-// What the scripted cluster of the crate's tests knows as its own crate.
+// The crate's scripted test cluster refers to these modules through `crate::`.
 use client::{Rng, backoff, event, io};
 use counted::{Life, consume, produce};
 
-/// What growing by doubling may add from 100 records to 10,000.
+/// Additional allocations allowed for buffers that double while growing from 100 to 10,000 records.
 const DOUBLING: u64 = 48;
 
-/// The life of a client with so many records.
+/// Counts the allocations of a client that handles the given number of records.
 type Count = fn(u64) -> Life;
 
 #[test]

@@ -1,7 +1,7 @@
-//! CRC-32C and compression behind the [`Codecs`] port of `wire`, once for both worlds.
+//! Implements `wire`'s [`Codecs`] trait (CRC-32C and compression) for both simulated and real nodes.
 //!
-//! Decompression stops at the caller's bound, so that a small batch cannot fill the memory. What is compressed is
-//! readable by every Kafka client; its exact bytes change with the versions of the libraries and must not enter a
+//! Decompression stops at the caller's limit, so that a small batch cannot exhaust memory. Every Kafka client
+//! can read the compressed output, but its exact bytes vary with library versions and must not enter a
 //! digest.
 
 use wire::{CodecError, Codecs, Compression};
@@ -15,7 +15,7 @@ mod snappy;
 #[cfg(feature = "zstd")]
 mod zstandard;
 
-/// The codecs of this crate.
+/// The [`Codecs`] implementation that uses `std`.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct StdCodecs;
 
@@ -35,7 +35,7 @@ impl Codecs for StdCodecs {
             Compression::Lz4 => Ok(lz4::compress(bytes)),
             #[cfg(feature = "zstd")]
             Compression::Zstd => Ok(zstandard::compress(level, bytes)),
-            #[allow(unreachable_patterns, reason = "with all features there is no other")]
+            #[allow(unreachable_patterns, reason = "unreachable when all codec features are enabled")]
             absent => {
                 let _ = level;
                 Err(CodecError::Absent(absent))
@@ -55,18 +55,18 @@ impl Codecs for StdCodecs {
             Compression::Lz4 => lz4::decompress(bytes, limit),
             #[cfg(feature = "zstd")]
             Compression::Zstd => zstandard::decompress(bytes, limit),
-            #[allow(unreachable_patterns, reason = "with all features there is no other")]
+            #[allow(unreachable_patterns, reason = "unreachable when all codec features are enabled")]
             absent => Err(CodecError::Absent(absent)),
         }
     }
 }
 
-/// Reads all that a decoder gives, up to `limit` bytes.
+/// Reads a decoder to its end. Fails if it produces more than `limit` bytes.
 #[cfg(any(feature = "gzip", feature = "lz4", feature = "zstd"))]
 fn read_all(decoder: impl std::io::Read, input: usize, limit: usize) -> Result<Vec<u8>, CodecError> {
     use std::io::Read;
 
-    // What records usually compress to; more grows as it comes.
+    // Reserve for a typical compression ratio; the buffer grows if needed.
     let mut out = Vec::with_capacity(input.saturating_mul(4).min(limit));
     let most = limit as u64 + 1;
     decoder.take(most).read_to_end(&mut out).map_err(|_| CodecError::Damaged)?;

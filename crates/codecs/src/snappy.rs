@@ -1,17 +1,17 @@
-//! snappy in the framing of xerial's snappy-java, which Kafka's clients write; raw snappy is read, too.
+//! Snappy in the framing of xerial's snappy-java, which Kafka's clients write. Raw snappy can also be read.
 //!
-//! The framing is a magic, two versions, and blocks of at most 32 KiB, each with its compressed size before it.
+//! The framing consists of a magic number, two versions, and blocks of at most 32 KiB, each prefixed with its
+//! compressed size.
 
 use snap::raw::{Decoder, Encoder, decompress_len};
 use wire::CodecError;
 
 const MAGIC: [u8; 8] = [0x82, b'S', b'N', b'A', b'P', b'P', b'Y', 0];
-/// The version, and the oldest version that can read it.
+/// The format version, and the minimum compatible version.
 const VERSIONS: [u8; 8] = [0, 0, 0, 1, 0, 0, 0, 1];
 const HEADER: usize = MAGIC.len() + VERSIONS.len();
 const BLOCK: usize = 32 * 1024;
 
-/// Compresses.
 pub fn compress(bytes: &[u8]) -> Vec<u8> {
     let mut out = Vec::with_capacity(bytes.len() / 2 + 64);
     out.extend_from_slice(&MAGIC);
@@ -20,14 +20,14 @@ pub fn compress(bytes: &[u8]) -> Vec<u8> {
     for block in bytes.chunks(BLOCK) {
         let at = out.len();
         out.resize(at + 4 + snap::raw::max_compress_len(block.len()), 0);
-        let size = encoder.compress(block, &mut out[at + 4..]).expect("there is room for the largest result");
+        let size = encoder.compress(block, &mut out[at + 4..]).expect("the buffer was sized with max_compress_len");
         out[at..at + 4].copy_from_slice(&(size as u32).to_be_bytes());
         out.truncate(at + 4 + size);
     }
     out
 }
 
-/// Decompresses the framing, or one raw block.
+/// Decompresses a framed stream, or a single raw block.
 pub fn decompress(bytes: &[u8], limit: usize) -> Result<Vec<u8>, CodecError> {
     let mut out = Vec::new();
     let mut decoder = Decoder::new();
@@ -37,7 +37,7 @@ pub fn decompress(bytes: &[u8], limit: usize) -> Result<Vec<u8>, CodecError> {
     }
     let mut left = bytes;
     while !left.is_empty() {
-        // Streams that were written one after the other have a header each.
+        // Concatenated streams each have their own header.
         if left.starts_with(&MAGIC) {
             left = left.get(HEADER..).ok_or(CodecError::Damaged)?;
             continue;
@@ -56,7 +56,7 @@ fn append(decoder: &mut Decoder, block: &[u8], limit: usize, out: &mut Vec<u8>) 
     if len > limit - out.len() {
         return Err(CodecError::TooLarge { limit });
     }
-    // Three bytes make at most 64: what announces more lies, and nothing is reserved for it.
+    // Three input bytes expand to at most 64. A larger declared length is corrupt, so do not allocate for it.
     if len > block.len() * 22 {
         return Err(CodecError::Damaged);
     }

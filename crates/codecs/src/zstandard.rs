@@ -8,30 +8,30 @@ use zstd::zstd_safe::{CCtx, DCtx};
 
 /// Kafka's default level.
 const DEFAULT_LEVEL: i32 = 3;
-/// A context that has grown larger is not kept: high levels take hundreds of megabytes.
+/// Contexts larger than this are not cached: high levels use hundreds of megabytes.
 const MOST_KEPT: usize = 8 << 20;
 
 thread_local! {
-    // To make one takes longer than to compress a small batch. What one did before changes nothing of what it does next.
+    // Creating a context takes longer than compressing a small batch. Reusing one does not affect its output.
     static COMPRESSOR: Cell<Option<CCtx<'static>>> = const { Cell::new(None) };
     static DECOMPRESSOR: Cell<Option<DCtx<'static>>> = const { Cell::new(None) };
 }
 
-/// Compresses at any of the library's levels; at 3 by default.
+/// Compresses at any level that the library supports (default 3).
 pub fn compress(level: Option<i32>, bytes: &[u8]) -> Vec<u8> {
     let level = level.unwrap_or(DEFAULT_LEVEL);
     let range = zstd::compression_level_range();
     let level = level.clamp(*range.start(), *range.end());
     let mut context = COMPRESSOR.take().unwrap_or_else(CCtx::create);
     let mut encoder = Encoder::with_context(Vec::with_capacity(bytes.len() / 2 + 32), &mut context);
-    encoder.set_parameter(CParameter::CompressionLevel(level)).expect("the level is in the range");
-    std::io::Write::write_all(&mut encoder, bytes).expect("a vector takes everything");
-    let compressed = encoder.finish().expect("a vector takes everything");
+    encoder.set_parameter(CParameter::CompressionLevel(level)).expect("the level was clamped to the supported range");
+    std::io::Write::write_all(&mut encoder, bytes).expect("writing to a Vec cannot fail");
+    let compressed = encoder.finish().expect("writing to a Vec cannot fail");
     COMPRESSOR.set(Some(context).filter(|context| context.sizeof() <= MOST_KEPT));
     compressed
 }
 
-/// Decompresses one or several frames.
+/// Decompresses one or more concatenated frames.
 pub fn decompress(bytes: &[u8], limit: usize) -> Result<Vec<u8>, CodecError> {
     let mut context = DECOMPRESSOR.take().unwrap_or_else(DCtx::create);
     let result = crate::read_all(Decoder::with_context(bytes, &mut context), bytes.len(), limit);
@@ -43,7 +43,7 @@ pub fn decompress(bytes: &[u8], limit: usize) -> Result<Vec<u8>, CodecError> {
 mod tests {
     use super::*;
 
-    /// A context that was used before, for another level or for a damaged frame, does the same as a new one.
+    /// A context previously used for another level or a corrupt frame behaves like a new one.
     #[test]
     fn a_context_remembers_nothing() {
         let text = b"the shop sells a lamp, and then the shop sells another lamp".repeat(40);

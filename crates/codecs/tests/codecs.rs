@@ -1,4 +1,4 @@
-//! Every codec: what goes in comes out, bounds hold, damage is noticed and never panics.
+//! Tests of every codec: round trips, size limits, and corrupt input that must not panic.
 
 use codecs::StdCodecs;
 use wire::{CodecError, Codecs, Compression};
@@ -6,7 +6,7 @@ use wire::{CodecError, Codecs, Compression};
 const ALL: [Compression; 5] =
     [Compression::None, Compression::Gzip, Compression::Snappy, Compression::Lz4, Compression::Zstd];
 
-/// Bytes that compress a little, without randomness from outside.
+/// Returns deterministic, slightly compressible bytes.
 fn sample(len: usize) -> Vec<u8> {
     let mut state = 0x2545_f491_4f6c_dd1d_u64;
     (0..len)
@@ -73,7 +73,7 @@ fn damage_is_an_error_or_other_bytes_but_never_a_panic() {
         let packed = StdCodecs.compress(codec, None, &bytes).unwrap();
         for cut in 1..packed.len().min(200) {
             let result = StdCodecs.decompress(codec, &packed[..packed.len() - cut], 1 << 20);
-            // The end mark of LZ4 may be missing, as Java tolerates it, but no data.
+            // LZ4's end mark may be missing, which Java tolerates, but no data may be.
             assert!(
                 result != Ok(bytes.clone()) || (codec == Compression::Lz4 && cut <= 4),
                 "{codec:?} {cut}"
@@ -99,10 +99,10 @@ fn snappy_reads_what_java_writes() {
     java.extend_from_slice(&[0, 0, 0, 7, 5, 4 << 2, b'h', b'e', b'l', b'l', b'o']);
     assert_eq!(StdCodecs.decompress(Compression::Snappy, &java, 5).unwrap(), b"hello");
     assert_eq!(StdCodecs.compress(Compression::Snappy, None, b"hello").unwrap(), java);
-    // Two streams after one another, and a raw block, which librdkafka may write.
+    // Two concatenated streams, and a raw block, which librdkafka may write.
     assert_eq!(StdCodecs.decompress(Compression::Snappy, &java.repeat(2), 10).unwrap(), b"hellohello");
     assert_eq!(StdCodecs.decompress(Compression::Snappy, &java[20..], 5).unwrap(), b"hello");
-    // A block that announces 2^31 bytes reserves nothing.
+    // A block that declares 2^31 bytes must not cause an allocation.
     let liar = [0xff, 0xff, 0xff, 0xff, 0x07, 0];
     assert_eq!(StdCodecs.decompress(Compression::Snappy, &liar, usize::MAX), Err(CodecError::Damaged));
 }

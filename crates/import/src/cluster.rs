@@ -1,4 +1,4 @@
-//! Gives every server its place in a scenario: roles, ids, racks, and what all nodes have in common.
+//! Maps the servers to a scenario's nodes: roles, ids, racks and shared settings.
 
 use std::collections::BTreeSet;
 
@@ -6,18 +6,18 @@ use super::draft::{Draft, Node};
 use super::model::{Found, Server, Setting, Stand};
 use super::{Place, Refused};
 
-/// More servers than this are no lab.
+/// Maximum number of servers in one import.
 const MOST: usize = 100;
-/// ZooKeeper gives ids from here to brokers that have none.
+/// First id that ZooKeeper generates for brokers without one.
 const FIRST_GIVEN: i32 = 1001;
-/// The first id of controllers that the files do not have.
+/// First id of controllers that the import adds.
 const FIRST_CONTROLLER: i32 = 101;
 
-const ADDRESS: &str = "every node has one address here, which stands above";
-const FOLLOWS: &str = "it follows from the cluster here";
-const PLAIN: &str = "connections are plain here, and nobody logs in";
+const ADDRESS: &str = "each node has a single address, listed above";
+const FOLLOWS: &str = "derived from the scenario's cluster";
+const PLAIN: &str = "connections are plaintext and unauthenticated";
 
-/// Settings that a node's place in the scenario stands for.
+/// Settings that are dropped because the scenario determines them, with the reason shown to the user.
 const PLACED: &[(&str, &str)] = &[
     ("advertised.host.name", ADDRESS),
     ("advertised.listeners", ADDRESS),
@@ -29,22 +29,22 @@ const PLACED: &[(&str, &str)] = &[
     ("controller.quorum.bootstrap.servers", FOLLOWS),
     ("controller.quorum.voters", FOLLOWS),
     ("inter.broker.listener.name", FOLLOWS),
-    ("zookeeper.connect", "controllers do ZooKeeper's work since Kafka 4.0"),
+    ("zookeeper.connect", "KRaft controllers replace ZooKeeper since Kafka 4.0"),
     ("listener.security.protocol.map", PLAIN),
     ("security.inter.broker.protocol", PLAIN),
-    ("allow.everyone.if.no.acl.found", "there are no ACLs here: everybody may do everything"),
-    ("super.users", "there are no ACLs here: everybody may do everything"),
-    // A dot at the end: every setting that begins so.
-    ("confluent.", "it is Confluent's own, and Apache Kafka does not know it"),
+    ("allow.everyone.if.no.acl.found", "ACLs are not supported, so all operations are allowed"),
+    ("super.users", "ACLs are not supported, so all operations are allowed"),
+    // A trailing dot matches every setting with this prefix.
+    ("confluent.", "specific to Confluent and unknown to Apache Kafka"),
 ];
-/// The same, where nothing needs to be said.
+/// Settings that become attributes of the node and need no remark.
 const CARRIED: [&str; 4] = ["node.id", "broker.id", "process.roles", "broker.rack"];
 
-/// Makes a draft of what was found in these files.
+/// Builds a draft scenario from the contents of `files`.
 pub fn draft(files: &str, mut found: Found) -> Result<Draft, Refused> {
     if found.servers.len() > MOST {
-        let why = format!("there are {} Kafka servers in it, expected at most {MOST}", found.servers.len());
-        return Err(Refused::new(found.servers[MOST].place.clone(), why, "import a part of them"));
+        let why = format!("found {} Kafka servers, expected at most {MOST}", found.servers.len());
+        return Err(Refused::new(found.servers[MOST].place.clone(), why, "import fewer servers"));
     }
     let mut nodes = Vec::new();
     let mut taken = BTreeSet::new();
@@ -77,19 +77,19 @@ pub fn draft(files: &str, mut found: Found) -> Result<Draft, Refused> {
     })
 }
 
-/// Whether a server is a broker, and whether it is a controller.
+/// Returns whether a server is a broker and whether it is a controller.
 fn roles(found: &Found, at: usize) -> (bool, bool) {
     let server = &found.servers[at];
     if let Some(roles) = server.value("process.roles") {
         let has = |role: &str| roles.split(',').any(|r| r.trim().eq_ignore_ascii_case(role));
         return (has("broker") || !has("controller"), has("controller"));
     }
-    // The images of Apache start a server with both roles if nobody says anything.
+    // Apache's images start a server with both roles by default.
     let old = server.value("zookeeper.connect").or(server.value("broker.id")).is_some();
     (true, !old && found.zookeepers == 0)
 }
 
-/// The id that a server has, or the next free one.
+/// Returns the server's id, or the next free one if it has none or a duplicate.
 fn id(found: &mut Found, at: usize, taken: &BTreeSet<i32>) -> i32 {
     let server = &found.servers[at];
     let given = server.setting("node.id").or(server.setting("broker.id")).cloned();
@@ -99,14 +99,14 @@ fn id(found: &mut Found, at: usize, taken: &BTreeSet<i32>) -> i32 {
         .filter_map(|s| s.value("node.id").or(s.value("broker.id"))?.parse().ok())
         .collect();
     let free = |first: i32| {
-        (first..).find(|id| !taken.contains(id) && !reserved.contains(id)).expect("there are many")
+        (first..).find(|id| !taken.contains(id) && !reserved.contains(id)).expect("there are more ids than servers")
     };
     match (number, given) {
         (Some(id), _) if !taken.contains(&id) => id,
         (Some(old), Some(setting)) => {
             let id = free(1);
             let why =
-                format!("another server has the id {old}, and all are one cluster here; this one has {id}");
+                format!("another server has the id {old}; all servers form one cluster, so this one gets {id}");
             found.remarks.add(&setting.place, setting.written, why);
             id
         }
@@ -117,7 +117,8 @@ fn id(found: &mut Found, at: usize, taken: &BTreeSet<i32>) -> i32 {
     }
 }
 
-/// Says so if servers have other controllers than the first one: a lab on mirrors has two clusters in its files.
+/// Adds a remark for servers whose controllers differ from the first server's: a mirroring lab has two
+/// clusters in its files.
 fn one_cluster(found: &mut Found) {
     let name = "controller.quorum.voters";
     let voters = |server: &Server| -> BTreeSet<String> {
@@ -127,13 +128,13 @@ fn one_cluster(found: &mut Found) {
     let first = found.servers.iter().map(voters).find(|voters| !voters.is_empty()).unwrap_or_default();
     for server in &found.servers {
         if let Some(setting) = server.setting(name).filter(|_| voters(server).is_disjoint(&first)) {
-            let why = "these are other controllers: the files have several clusters, and here they are one";
+            let why = "these are other controllers: the files have several clusters, which were merged into one";
             found.remarks.add(&setting.place, setting.written.clone(), why);
         }
     }
 }
 
-/// Controllers that the files do not have: in ZooKeeper's place, and where only some brokers are controllers as well.
+/// Returns the ids of controllers to add: to replace ZooKeeper, or if only some brokers are also controllers.
 fn controllers(
     found: &mut Found,
     nodes: &mut [Node],
@@ -142,7 +143,7 @@ fn controllers(
     let place = found.servers[0].place.clone();
     if !nodes.iter().any(|node| node.broker) {
         let help = "import the files of the brokers as well";
-        return Err(Refused::new(place, "there are controllers in it, and no broker", help));
+        return Err(Refused::new(place, "found controllers but no broker", help));
     }
     let count = if !nodes.iter().any(|node| node.controller) {
         let hosts =
@@ -162,7 +163,7 @@ fn controllers(
         for (node, server) in nodes.iter_mut().zip(&found.servers).filter(|(n, _)| n.broker && n.controller) {
             count += 1;
             node.controller = false;
-            let why = "only some brokers are controllers as well; here their controllers are processes of their own";
+            let why = "only some brokers are also controllers, so their controllers run as separate nodes";
             found.remarks.add(&server.place, "process.roles", why);
         }
         count
@@ -173,7 +174,7 @@ fn controllers(
     Ok(added)
 }
 
-/// What a server is told beyond its place; the rest becomes remarks.
+/// Returns the settings of a server that go into the scenario; the others become remarks.
 fn settings(server: &Server, remarks: &mut super::model::Remarks) -> Vec<Setting> {
     let mut kept: Vec<Setting> = Vec::new();
     for setting in &server.settings {
@@ -186,12 +187,12 @@ fn settings(server: &Server, remarks: &mut super::model::Remarks) -> Vec<Setting
             remarks.add(
                 &setting.place,
                 setting.written.clone(),
-                "every node has a simulated disk of its own",
+                "each node has its own simulated disk",
             );
         } else if setting.value.trim().is_empty() {
-            remarks.add(&setting.place, setting.written.clone(), "it is empty, so Kafka's default counts");
+            remarks.add(&setting.place, setting.written.clone(), "empty, so Kafka's default applies");
         } else if !CARRIED.contains(&name) {
-            // The last one counts.
+            // The last value wins.
             kept.retain(|known| known.name != name);
             kept.push(setting.clone());
         }
@@ -199,7 +200,7 @@ fn settings(server: &Server, remarks: &mut super::model::Remarks) -> Vec<Setting
     kept
 }
 
-/// Takes out what all nodes are told alike.
+/// Removes and returns the settings that are the same on all nodes.
 fn common(nodes: &mut [Node]) -> Vec<Setting> {
     let Some((first, others)) = nodes.split_first() else { return Vec::new() };
     let everywhere = |setting: &Setting| {
@@ -213,7 +214,7 @@ fn common(nodes: &mut [Node]) -> Vec<Setting> {
     common
 }
 
-/// Keeps the voters in the metadata log, where the files do so.
+/// Configures a dynamic quorum if the files use one.
 fn voters(found: &Found, nodes: &[Node], added: &[i32], common: &mut Vec<Setting>) {
     let name = "controller.quorum.bootstrap.servers";
     let Some(setting) = found.servers.iter().find_map(|server| server.setting(name)) else { return };
@@ -228,7 +229,7 @@ fn voters(found: &Found, nodes: &[Node], added: &[i32], common: &mut Vec<Setting
     common.push(Setting { value: all.join(","), ..setting.clone() });
 }
 
-/// Kafka's defaults where a scenario has others.
+/// Applies Kafka's defaults where a scenario's defaults differ.
 fn defaults(found: &mut Found, nodes: &[Node], common: &mut Vec<Setting>) {
     let says = |name: &str| found.servers.iter().any(|server| server.value(name).is_some());
     let place = Place::file(&found.servers[0].place.file);
@@ -245,13 +246,13 @@ fn defaults(found: &mut Found, nodes: &[Node], common: &mut Vec<Setting>) {
     let replicas = "offsets.topic.replication.factor";
     if brokers < 3 && !says(replicas) {
         let why = format!(
-            "it is not set, and Kafka's default is 3: with {brokers} of 3 brokers no consumer group works there; here it is {brokers}"
+            "not set, and with Kafka's default of 3 no consumer group works on {brokers} of 3 brokers; the scenario uses {brokers}"
         );
         found.remarks.add(&place, replicas, why);
     }
 }
 
-/// Topics as Kafka would make them; those that it would refuse become remarks.
+/// Completes the topics as Kafka would; those that it would reject become remarks.
 fn topics(found: &mut Found, nodes: &[Node]) {
     let brokers = nodes.iter().filter(|node| node.broker).count();
     let usual = found.servers.iter().find_map(|server| server.value("num.partitions")?.parse().ok());
@@ -261,14 +262,14 @@ fn topics(found: &mut Found, nodes: &[Node]) {
         let wanted = topic.replication_factor.unwrap_or(1) as usize;
         if wanted > brokers {
             let why =
-                format!("Kafka refuses this topic: it wants {wanted} brokers, and the cluster has {brokers}");
+                format!("Kafka rejects this topic: it needs {wanted} brokers, but the cluster has {brokers}");
             remarks.add(&topic.place, topic.name.clone(), why);
         }
         wanted <= brokers
     });
 }
 
-/// Where clients reach a server, according to its settings and the ports of its container.
+/// Returns the client addresses of a server, from its settings and its container's ports.
 fn addresses(server: &Server) -> Vec<String> {
     let controllers = server.value("controller.listener.names").unwrap_or("CONTROLLER");
     let mut all: Vec<String> = Vec::new();
@@ -281,7 +282,7 @@ fn addresses(server: &Server) -> Vec<String> {
             continue;
         }
         all.push(match address.strip_prefix(':') {
-            // Kafka takes the name of its host: of a container, that is the service.
+            // Kafka defaults to its host name, which for a container is the service name.
             Some(port) => format!("{host}:{port}"),
             None => address.to_owned(),
         });
@@ -307,7 +308,7 @@ fn addresses(server: &Server) -> Vec<String> {
         all.push(format!("localhost:{outside}"));
     }
     let mut seen = BTreeSet::new();
-    // A variable without a value may have stood in the place of the port.
+    // The port may have been an unset variable.
     let has_port = |address: &str| address.rsplit(':').next().is_some_and(|port| port.parse::<u16>().is_ok());
     all.retain(|address| has_port(address) && seen.insert(address.clone()));
     all

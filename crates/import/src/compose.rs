@@ -1,4 +1,4 @@
-//! Services of compose files: which of them are Kafka's, and what they are told.
+//! Compose services: finding the Kafka servers among them, and their settings.
 
 use std::rc::Rc;
 
@@ -9,19 +9,19 @@ use super::variables::Variables;
 use super::yaml::{self, Entry, Node, Value};
 use super::{Place, Refused, Source};
 
-/// `docker compose up --scale` and `replicas` beyond this are no cluster for one machine.
+/// Maximum `scale` or `replicas` of a service; more would not fit on one machine.
 const MOST_REPLICAS: usize = 100;
 
 const WHOLE: &str = "`docker compose config > whole.yml` writes everything into one file: import that one";
 
-/// A service with everything that files say of it.
+/// A service, merged from all files that define it.
 struct Service {
     name: String,
     file: String,
     node: Rc<Node>,
 }
 
-/// Reads the services of all files. A service that several files have is laid over itself, as Docker does.
+/// Reads the services of all files. As in Docker, later definitions of a service override earlier ones.
 pub fn services(
     sources: &[Source<'_>],
     others: &[Source<'_>],
@@ -42,7 +42,7 @@ pub fn services(
         for entry in service_entries(source, &root)? {
             let node = match extended(source, others, &root, entry, 0) {
                 Ok(node) => node,
-                // Another service may hold the cluster: it is said that this one is missing.
+                // Another service may define the cluster, so this one is only reported as missing.
                 Err(refused) if is_elsewhere(entry) => {
                     missing.push((entry.key.clone(), refused));
                     continue;
@@ -59,7 +59,7 @@ pub fn services(
         for entry in root.entries() {
             if matches!(entry.key.as_str(), "networks" | "volumes" | "secrets" | "configs") {
                 let place = Place::line(source.name, entry.line);
-                found.remarks.add(&place, entry.key.clone(), aside(&entry.key).expect("it is one of them"));
+                found.remarks.add(&place, entry.key.clone(), aside(&entry.key).expect("networks, volumes, secrets and configs all have a drop reason"));
             }
         }
     }
@@ -70,13 +70,13 @@ pub fn services(
         if found.servers.is_empty() {
             return Err(refused);
         }
-        let why = "it extends a service of another file, which was not read; `docker compose config > whole.yml` puts it in";
+        let why = "extends a service in another file, which was not read; merge the files with `docker compose config > whole.yml`";
         found.remarks.add(&refused.place, name, why);
     }
     Ok(())
 }
 
-/// The names of files in a service: a text, a list of them, or maps with a `path`.
+/// Returns the file names in a node: a string, a list of strings, or maps with a `path`.
 fn paths(node: &Rc<Node>) -> Vec<(String, usize)> {
     let path = |item: &Rc<Node>| {
         let text = item.text().or_else(|| item.field("path")?.text())?;
@@ -88,7 +88,7 @@ fn paths(node: &Rc<Node>) -> Vec<(String, usize)> {
     }
 }
 
-/// The files that services refer to.
+/// Returns the files that the services refer to.
 pub fn referred(source: &Source<'_>) -> Vec<String> {
     let Ok((root, _)) = yaml::parse(source) else { return Vec::new() };
     let services = service_entries(source, &root).unwrap_or_default();
@@ -100,12 +100,12 @@ pub fn referred(source: &Source<'_>) -> Vec<String> {
     services.iter().flat_map(of_service).collect()
 }
 
-/// Whether a service extends one of another file.
+/// Returns true if a service extends one in another file.
 fn is_elsewhere(entry: &Entry) -> bool {
     entry.node.field("extends").is_some_and(|extends| extends.field("file").is_some())
 }
 
-/// The services of a file. Those of the first compose files stand at its top.
+/// Returns the services of a file. In the legacy compose format they are at the top level.
 fn service_entries<'a>(source: &Source<'_>, root: &'a Node) -> Result<&'a [Entry], Refused> {
     let refuse =
         |line: usize, why: &str, help: &str| Err(Refused::new(Place::line(source.name, line), why, help));
@@ -123,7 +123,7 @@ fn service_entries<'a>(source: &Source<'_>, root: &'a Node) -> Result<&'a [Entry
     if root.entries().iter().any(is_service) {
         return Ok(root.entries());
     }
-    // `docker compose -f common.yml -f kafka.yml`: the first one may have networks alone.
+    // With `docker compose -f common.yml -f kafka.yml`, the first file may define only networks.
     let is_aside = |entry: &Entry| {
         ["version", "name", "networks", "volumes", "secrets", "configs"].contains(&entry.key.as_str())
             || entry.key.starts_with("x-")
@@ -132,10 +132,10 @@ fn service_entries<'a>(source: &Source<'_>, root: &'a Node) -> Result<&'a [Entry
         return Ok(&[]);
     }
     let help = "expected a docker-compose.yml with \"services\", or server.properties files";
-    refuse(0, "there are no services in it", help)
+    refuse(0, "no services found", help)
 }
 
-/// A service with what it `extends`.
+/// Resolves the `extends` of a service.
 fn extended(
     source: &Source<'_>,
     others: &[Source<'_>],
@@ -156,7 +156,7 @@ fn extended(
             Some(base) if depth < 16 => {
                 Ok(over(&extended(other, others, &root, base, depth + 1)?, &entry.node))
             }
-            Some(_) => refuse("services extend each other in a circle".to_owned(), "take one `extends` out"),
+            Some(_) => refuse("circular `extends` between services".to_owned(), "remove one `extends`"),
             None => refuse(
                 format!("there is no service \"{name}\" in {}", other.name),
                 "name a service of that file",
@@ -166,12 +166,13 @@ fn extended(
     let base = service_entries(source, root)?.iter().find(|entry| entry.key == name);
     match base {
         Some(base) if depth < 16 => Ok(over(&extended(source, others, root, base, depth + 1)?, &entry.node)),
-        Some(_) => refuse("services extend each other in a circle".to_owned(), "take one `extends` out"),
+        Some(_) => refuse("circular `extends` between services".to_owned(), "remove one `extends`"),
         None => refuse(format!("there is no service \"{name}\" to extend"), "name a service of this file"),
     }
 }
 
-/// One service laid over another: maps are merged, `environment` in both of its forms, all else is replaced.
+/// Merges one service definition over another: `environment` is merged in either of its forms, and every
+/// other key is replaced.
 fn over(base: &Rc<Node>, top: &Rc<Node>) -> Rc<Node> {
     let mut entries = base.entries().to_vec();
     for entry in top.entries() {
@@ -195,7 +196,8 @@ fn over(base: &Rc<Node>, top: &Rc<Node>) -> Rc<Node> {
     Rc::new(Node { line: top.line, value: Value::Map(entries) })
 }
 
-/// Variables as a map or as a list; `None` is taken from whoever starts Docker.
+/// Parses variables given as a map or a list. A value of `None` is inherited from the environment that starts
+/// Docker.
 fn environment(node: &Rc<Node>) -> Vec<(String, Option<String>, usize)> {
     let of_entry = |entry: &Entry| (entry.key.clone(), entry.node.text().map(str::to_owned), entry.line);
     let of_item = |item: Rc<Node>| {
@@ -211,24 +213,24 @@ fn environment(node: &Rc<Node>) -> Vec<(String, Option<String>, usize)> {
     }
 }
 
-/// Why a part of a service has no counterpart; `None` if it has one.
+/// Returns the reason why a key of a service is dropped; `None` if it is imported.
 fn aside(key: &str) -> Option<&'static str> {
     Some(match key {
         "image" | "environment" | "command" | "entrypoint" | "ports" | "container_name" | "hostname"
         | "extends" | "scale" | "deploy" | "env_file" => return None,
-        "volumes" | "volumes_from" | "tmpfs" => "every node has a simulated disk of its own",
+        "volumes" | "volumes_from" | "tmpfs" => "each node has its own simulated disk",
         "networks" | "network_mode" | "links" | "expose" | "dns" | "extra_hosts" | "external_links" => {
-            "all nodes are in one network; steps such as \"cut\" and \"link\" change it"
+            "all nodes share one network; steps such as \"cut\" and \"link\" change it"
         }
-        "depends_on" => "the cluster is complete before anything else begins",
-        "restart" | "healthcheck" => "nothing restarts by itself; a step starts what was killed",
-        "build" => "taken for a Kafka of the usual kind, because of its variables",
-        "profiles" => "the servers of all profiles are here; take out what your lab does not start",
-        _ => "it is for Docker",
+        "depends_on" => "the whole cluster starts before any client or step",
+        "restart" | "healthcheck" => "nodes do not restart automatically; use a step to start them",
+        "build" => "treated as a standard Kafka image because of its variables",
+        "profiles" => "the servers of all profiles were imported; remove those that your lab does not start",
+        _ => "applies only to Docker",
     })
 }
 
-/// A service that is being read.
+/// Reader of one service.
 struct Reading<'a> {
     service: &'a Service,
     others: &'a [Source<'a>],
@@ -241,11 +243,11 @@ impl Reading<'_> {
         Place::line(&self.service.file, line)
     }
 
-    /// A text with its variables.
+    /// Interpolates the variables in a text, with a remark for each unset one.
     fn filled(&mut self, text: &str, line: usize) -> String {
         let filled = self.variables.fill(text);
         for name in filled.missing {
-            let why = "it has no value, and nothing stands in its place; a file named .env can give one";
+            let why = "not set, so it was replaced with an empty string; set it in a .env file";
             self.found.remarks.add(&self.place(line), format!("${{{name}}}"), why);
         }
         filled.text
@@ -256,7 +258,8 @@ impl Reading<'_> {
         Some(self.filled(node.text()?, node.line))
     }
 
-    /// The variables of `env_file`, with the line that names it. A later file counts more than an earlier one.
+    /// Returns the variables of `env_file`, with the line that names the file. Later files override earlier
+    /// ones.
     fn of_files(&mut self) -> Vec<(String, String, usize)> {
         let mut all = Variables::default();
         let mut at = 0;
@@ -266,7 +269,7 @@ impl Reading<'_> {
                 Some(other) => all.read(other.text),
                 None => {
                     let why =
-                        "this file was not read; `docker compose config > whole.yml` puts its variables in";
+                        "this file was not read; inline its variables with `docker compose config > whole.yml`";
                     self.found.remarks.add(&self.place(line), path, why);
                 }
             }
@@ -274,7 +277,7 @@ impl Reading<'_> {
         all.0.into_iter().map(|(name, value)| (name, value, at)).collect()
     }
 
-    /// The words of `entrypoint` and `command`.
+    /// Returns the words of `entrypoint` and `command`.
     fn words(&mut self) -> Vec<String> {
         let mut words = Vec::new();
         for key in ["entrypoint", "command"] {
@@ -300,12 +303,12 @@ impl Reading<'_> {
         for (name, value, line) in self.service.node.field("environment").map_or(Vec::new(), environment) {
             match value.or_else(|| self.variables.0.get(&name).cloned()) {
                 Some(value) => {
-                    // What stands in the service itself counts more than its files.
+                    // The service's own `environment` overrides its `env_file`.
                     variables.retain(|(known, ..)| *known != name);
                     variables.push((name, self.filled(&value, line), line));
                 }
                 None => {
-                    let why = "it has no value here; a file named .env can give one";
+                    let why = "has no value; set it in a .env file";
                     self.found.remarks.add(&self.place(line), name, why);
                 }
             }
@@ -322,14 +325,14 @@ impl Reading<'_> {
         match Image::of(&image) {
             Image::ZooKeeper => {
                 self.found.zookeepers += 1;
-                let why = "controllers do ZooKeeper's work since Kafka 4.0";
+                let why = "KRaft controllers replace ZooKeeper since Kafka 4.0";
                 self.found.remarks.add(&self.place(self.service.node.line), self.service.name.clone(), why);
             }
             Image::Kafka => self.kafka(&variables, &words, serves)?,
             Image::Other if own_build => self.kafka(&variables, &words, serves)?,
             Image::Other => {
                 let what = if image.is_empty() { "a service".to_owned() } else { image };
-                let why = "it is no part of Kafka itself, and left out";
+                let why = "not part of Kafka itself, so it was omitted";
                 let what = format!("{} ({what})", self.service.name);
                 self.found.remarks.add(&self.place(self.service.node.line), what, why);
             }
@@ -337,7 +340,7 @@ impl Reading<'_> {
         Ok(())
     }
 
-    /// A container with Kafka in it: a server, unless it only runs Kafka's tools.
+    /// Reads a container with a Kafka image: a server, unless it only runs Kafka's tools.
     fn kafka(
         &mut self,
         variables: &[(String, String, usize)],
@@ -358,8 +361,8 @@ impl Reading<'_> {
         if !words.is_empty() && !starts && (tools || !serves) {
             let what = self.service.name.clone();
             let why = match unread {
-                true => "it only runs commands",
-                false => "it only runs commands; topics that it creates are there from the start",
+                true => "only runs commands",
+                false => "only runs commands; the topics that it creates exist from the start",
             };
             self.found.remarks.add(&self.place(self.service.node.line), what, why);
             return Ok(());
@@ -403,7 +406,7 @@ impl Reading<'_> {
             }
             for part in entry.node.entries().iter().filter(|p| entry.key == "deploy" && p.key != "replicas") {
                 let what = format!("deploy.{}", part.key);
-                self.found.remarks.add(&self.place(part.line), what, "it is for Docker");
+                self.found.remarks.add(&self.place(part.line), what, "applies only to Docker");
             }
         }
         self.ports(&mut server);
@@ -419,7 +422,8 @@ impl Reading<'_> {
         Ok(())
     }
 
-    /// `"9092:9092"`, `127.0.0.1:29092:9092`, or the long form with `published` and `target`.
+    /// Reads ports such as `"9092:9092"`, `127.0.0.1:29092:9092`, or the long form with `published` and
+    /// `target`.
     fn ports(&mut self, server: &mut Server) {
         for item in self.service.node.field("ports").map_or(Vec::new(), Node::items) {
             let text = match &item.value {
@@ -436,7 +440,7 @@ impl Reading<'_> {
         }
     }
 
-    /// How many containers the service has.
+    /// Returns the number of containers of the service.
     fn replicas(&mut self) -> Result<usize, Refused> {
         let node = &self.service.node;
         let given = node.field("scale").or_else(|| node.field("deploy")?.field("replicas")).cloned();
@@ -446,8 +450,8 @@ impl Reading<'_> {
             Ok(count) if count <= MOST_REPLICAS => Ok(count),
             _ => Err(Refused::new(
                 self.place(given.line),
-                format!("\"{text}\" stands here, expected a number of containers from 0 to {MOST_REPLICAS}"),
-                "write how many there are",
+                format!("found \"{text}\", expected a number of containers from 0 to {MOST_REPLICAS}"),
+                "give the number of containers",
             )),
         }
     }

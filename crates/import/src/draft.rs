@@ -1,4 +1,5 @@
-//! Writes the scenario, and lets the simulator read it: what it refuses becomes a remark, until it takes the rest.
+//! Renders the scenario and validates it with the simulator's parser. Each rejected item becomes a remark,
+//! until the rest is accepted.
 
 use std::fmt::Write;
 use std::path::Path;
@@ -9,44 +10,40 @@ use sim::scenario::{self, LoadError, Problem};
 use super::model::{Remark, Remarks, Setting, Stand, Topic};
 use super::{Imported, Place, Refused};
 
-/// Columns of a comment.
+/// Maximum width of a comment line, in columns.
 const WIDTH: usize = 110;
 
 /// A node of the cluster.
 #[derive(Clone, Debug)]
 pub struct Node {
-    /// Its id.
     pub id: i32,
-    /// Whether it stores partitions.
     pub broker: bool,
-    /// Whether it votes.
     pub controller: bool,
-    /// Its rack.
     pub rack: Option<String>,
-    /// What it alone is told.
+    /// Settings specific to this node.
     pub settings: Vec<Setting>,
-    /// What people know it by.
+    /// Names and addresses of the server in the imported files.
     pub stand: Stand,
 }
 
-/// A scenario before it is written.
+/// A scenario before it is rendered.
 #[derive(Clone, Debug)]
 pub struct Draft {
-    /// The files' names.
+    /// Names of the imported files.
     pub files: String,
-    /// The servers of the files.
+    /// The servers defined in the files.
     pub nodes: Vec<Node>,
-    /// Ids of controllers that the files do not have.
+    /// Ids of the controllers that the import adds.
     pub controllers: Vec<i32>,
-    /// What all nodes are told.
+    /// Settings shared by all nodes.
     pub common: Vec<Setting>,
     /// Topics that exist from the start.
     pub topics: Vec<Topic>,
-    /// What was left out.
+    /// Dropped or changed items.
     pub remarks: Remarks,
 }
 
-/// What a line of the text holds, so that it can be taken out.
+/// The part of the draft that a line was rendered from, so that it can be removed if it is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Item {
     Common(usize),
@@ -55,7 +52,7 @@ enum Item {
     TopicSetting(usize, usize),
 }
 
-/// A text whose lines know what they hold.
+/// Rendered lines, each with the item that it came from.
 #[derive(Default)]
 struct Page {
     lines: Vec<(String, Option<Item>)>,
@@ -70,7 +67,7 @@ impl Page {
         self.lines.push((text.into(), Some(item)));
     }
 
-    /// The lines, without a comma behind the last entry of a list or an object.
+    /// Joins the lines, dropping the comma after the last entry of a list or object.
     fn text(&self) -> String {
         let closes =
             |at: usize| self.lines.get(at).is_some_and(|(line, _)| line.trim_start().starts_with(['}', ']']));
@@ -83,7 +80,7 @@ impl Page {
 }
 
 impl Draft {
-    /// The scenario, once the simulator takes it.
+    /// Renders the scenario, removing rejected items until it is valid.
     pub fn finish(mut self) -> Result<Imported, Refused> {
         loop {
             let page = self.page();
@@ -107,10 +104,10 @@ impl Draft {
 
     fn refuse(&self, why: &str) -> Refused {
         let help = "change these settings in the file, then import it again";
-        Refused::new(Place::file(&self.files), format!("its cluster cannot be run: {why}"), help)
+        Refused::new(Place::file(&self.files), format!("the cluster cannot be simulated: {why}"), help)
     }
 
-    /// Takes something out, and says why.
+    /// Removes a rejected item and adds a remark with the reason.
     fn leave_out(&mut self, item: Item, problem: &Problem) {
         let help = problem.help.as_deref().filter(|help| *help != "remove it");
         let why = format!("{}{}", problem.text, help.map_or(String::new(), |help| format!("; {help}")));
@@ -138,7 +135,7 @@ impl Draft {
         page.line("");
         self.cluster(&mut page);
         self.topics(&mut page);
-        let first = self.nodes.iter().find(|node| node.broker).expect("a cluster has a broker");
+        let first = self.nodes.iter().find(|node| node.broker).expect("a draft without a broker was rejected earlier");
         let at = format!("--bootstrap-server {}:9092", first.stand.node);
         page.line("");
         page.line("  \"steps\": [");
@@ -173,7 +170,7 @@ impl Draft {
         page.line("  },");
     }
 
-    /// The brokers or the controllers: as a list of ids, if there is nothing to say of them.
+    /// Renders the brokers or the controllers; as a plain list of ids if none has a rack or settings.
     fn nodes_of(&self, page: &mut Page, list: &str, is_one: impl Fn(&Node) -> bool) {
         let nodes: Vec<(usize, &Node)> = self.nodes.iter().enumerate().filter(|(_, n)| is_one(n)).collect();
         if nodes.iter().all(|(_, node)| node.settings.is_empty() && node.rack.is_none()) {
@@ -222,7 +219,7 @@ impl Draft {
         page.line("  ],");
     }
 
-    /// Where everybody is now, and what was left out.
+    /// Renders the header comments: the mapping of servers to nodes, and the remarks.
     fn comments(&self, page: &mut Page) {
         comment(page, "", &format!("The cluster of {}, imported by Highwater.", self.files));
         page.line("//");
@@ -230,7 +227,7 @@ impl Draft {
             let Stand { node, names, addresses } = &node.stand;
             let there = match addresses.is_empty() {
                 true => String::new(),
-                false => format!(", there at {}", addresses.join(" and ")),
+                false => format!(", originally at {}", addresses.join(" and ")),
             };
             comment(page, "  ", &format!("{node} is {}{there}", names.join(", ")));
         }
@@ -238,7 +235,7 @@ impl Draft {
             return;
         }
         page.line("//");
-        comment(page, "", "What has no counterpart here, or another one, with its lines in the file:");
+        comment(page, "", "Dropped or changed by the import (line numbers in parentheses):");
         let mut whys: Vec<&Remark> = Vec::new();
         for remark in &self.remarks.0 {
             if !whys.iter().any(|known| known.why == remark.why) {
@@ -258,7 +255,7 @@ fn told(setting: Setting) -> (Place, String) {
     (setting.place, format!("{}={}", setting.written, setting.value))
 }
 
-/// `KAFKA_JMX_PORT (14, 32)`
+/// Formats a remark's subject with its lines: `KAFKA_JMX_PORT (14, 32)`.
 fn short(remark: &Remark, one_file: bool) -> String {
     let lines: Vec<String> = remark.lines.iter().map(usize::to_string).collect();
     match (one_file, lines.is_empty()) {
@@ -269,7 +266,7 @@ fn short(remark: &Remark, one_file: bool) -> String {
     }
 }
 
-/// A comment of as many lines as it needs. Whatever would end a line is a blank.
+/// Renders a wrapped comment. Control characters and line separators become spaces.
 fn comment(page: &mut Page, indent: &str, text: &str) {
     let plain: String = text
         .chars()
@@ -287,7 +284,7 @@ fn quoted(text: &str) -> String {
     Value::from(text).to_string()
 }
 
-/// `"min.insync.replicas": 2,`
+/// Formats a setting: `"min.insync.replicas": 2,`.
 fn entry(name: &str, value: &str) -> String {
     let value = value.trim();
     let number = value.parse::<i64>().ok().filter(|n| n.to_string() == value);

@@ -1,18 +1,16 @@
-//! The images that Kafka comes in, and what their variables mean.
+//! Kafka's container images and the meaning of their environment variables.
 
-/// What a container does, judging by its image.
+/// Kind of a container, judging by its image.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Image {
-    /// Apache Kafka, in a server or as its command-line tools.
+    /// Apache Kafka, as a server or for its command-line tools.
     Kafka,
-    /// ZooKeeper.
     ZooKeeper,
-    /// Something else.
     Other,
 }
 
-/// Names of repositories that hold Kafka's server: of Apache, Confluent, Bitnami, Strimzi, wurstmeister, Debezium and
-/// others, who all call it so.
+/// Repository names of Kafka server images, as used by Apache, Confluent, Bitnami, Strimzi, wurstmeister,
+/// Debezium and others.
 const KAFKA: [&str; 7] = [
     "kafka",
     "kafka-native",
@@ -24,7 +22,7 @@ const KAFKA: [&str; 7] = [
 ];
 
 impl Image {
-    /// By the name of an image: `quay.io/strimzi/kafka:0.45.0-kafka-3.9.0`.
+    /// Classifies an image reference such as `quay.io/strimzi/kafka:0.45.0-kafka-3.9.0`.
     pub fn of(name: &str) -> Image {
         let name = name.split('@').next().unwrap_or_default().to_ascii_lowercase();
         let last = name.rsplit('/').next().unwrap_or_default();
@@ -37,22 +35,22 @@ impl Image {
     }
 }
 
-/// What a variable of a Kafka container is.
+/// Meaning of an environment variable of a Kafka container.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Variable {
-    /// A setting of the server, by its name.
+    /// A server setting, with its Kafka name.
     Setting(String),
-    /// It makes topics: `orders:3:1,payments:1:1:compact`.
+    /// A list of topics to create: `orders:3:1,payments:1:1:compact`.
     Topics,
-    /// Something else, and why it has no counterpart.
+    /// Anything else, with the reason why it is dropped.
     Without(&'static str),
 }
 
-const JVM: &str = "it is for the JVM, and there is none here";
-const OWN: &str = "it is for the image itself";
-const PLAIN: &str = "connections are plain here, and nobody logs in";
+const JVM: &str = "configures the JVM, which Highwater does not have";
+const OWN: &str = "configures the image, not Kafka";
+const PLAIN: &str = "connections are plaintext and unauthenticated";
 
-/// Beginnings of variables that are no settings, though they begin with `KAFKA_`.
+/// Prefixes of variables that start with `KAFKA_` but are not server settings.
 const WITHOUT: &[(&str, &str)] = &[
     ("KAFKA_HEAP_OPTS", JVM),
     ("KAFKA_OPTS", JVM),
@@ -62,10 +60,10 @@ const WITHOUT: &[(&str, &str)] = &[
     ("KAFKA_LOG4J_", JVM),
     ("KAFKA_TOOLS_LOG4J_", JVM),
     ("KAFKA_DEBUG", JVM),
-    ("KAFKA_CLUSTER_ID", "every cluster has an id of its own"),
-    ("KAFKA_KRAFT_CLUSTER_ID", "every cluster has an id of its own"),
-    ("KAFKA_ENABLE_KRAFT", "controllers always keep the metadata"),
-    ("KAFKA_BROKER_ID_COMMAND", "ids are given in order here"),
+    ("KAFKA_CLUSTER_ID", "each cluster gets a generated id"),
+    ("KAFKA_KRAFT_CLUSTER_ID", "each cluster gets a generated id"),
+    ("KAFKA_ENABLE_KRAFT", "KRaft is always enabled"),
+    ("KAFKA_BROKER_ID_COMMAND", "ids are assigned in order"),
     ("KAFKA_VERSION", "Highwater behaves as Kafka 4.3"),
     ("KAFKA_CLIENT_USER", PLAIN),
     ("KAFKA_CLIENT_PASSWORD", PLAIN),
@@ -75,12 +73,12 @@ const WITHOUT: &[(&str, &str)] = &[
     ("KAFKA_INTER_BROKER_PASSWORD", PLAIN),
     ("KAFKA_CERTIFICATE_", PLAIN),
     ("KAFKA_TLS_", PLAIN),
-    ("KAFKA_REST_", "there is no REST proxy here"),
+    ("KAFKA_REST_", "the REST proxy is not supported"),
 ];
 
 impl Variable {
-    /// By its name. All images write `min.insync.replicas` as `KAFKA_MIN_INSYNC_REPLICAS`, Bitnami's begins with
-    /// `KAFKA_CFG_`; `__` stands for `_`, and `___` for `-`.
+    /// Classifies a variable by its name. Images spell `min.insync.replicas` as `KAFKA_MIN_INSYNC_REPLICAS`
+    /// (Bitnami with the prefix `KAFKA_CFG_`); `__` encodes `_`, and `___` encodes `-`.
     pub fn of(name: &str) -> Variable {
         if name == "KAFKA_CREATE_TOPICS" {
             return Variable::Topics;
@@ -90,7 +88,7 @@ impl Variable {
         }
         let Some(rest) = name.strip_prefix("KAFKA_CFG_").or_else(|| name.strip_prefix("KAFKA_")) else {
             return Variable::Without(match name {
-                "CLUSTER_ID" => "every cluster has an id of its own",
+                "CLUSTER_ID" => "each cluster gets a generated id",
                 _ => OWN,
             });
         };

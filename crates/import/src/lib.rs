@@ -1,16 +1,16 @@
-//! Compose and properties files of real Kafka clusters as scenarios: texts in, a scenario's text and remarks out.
+//! Converts the compose and properties files of real Kafka clusters into scenarios.
 //!
-//! [`import`] does no IO. It goes in three steps:
+//! [`import`] does no IO. It works in three steps:
 //!
-//! 1. Files are read into `model::Found`: servers with their settings, topics that a script creates. `yaml` and
-//!    `properties` are the two notations, `compose` knows services, `image` the variables of Kafka's images, `script`
-//!    the commands that containers run.
-//! 2. `cluster` gives every server its place: ids, roles, racks, what all nodes have in common.
-//! 3. `draft` writes the scenario and lets the simulator read it. What the simulator refuses becomes a remark with the
-//!    simulator's reason, so that the result always loads.
+//! 1. The files are read into a `model::Inventory`: servers with their settings, and topics that scripts
+//!    create. `yaml` and `properties` parse the two formats, `compose` handles services, `image` the
+//!    variables of Kafka's images, and `script` the commands that containers run.
+//! 2. `cluster` maps the servers to nodes: ids, roles, racks and shared settings.
+//! 3. `draft` renders the scenario and validates it with the simulator's parser. A rejected item becomes a
+//!    remark with the simulator's reason, so that the result always loads.
 //!
-//! **Nothing is dropped in silence.** What is read either stands in the scenario or in a [`Remark`], and every remark is
-//! a comment of the scenario.
+//! **Nothing is dropped silently.** Everything that is read appears either in the scenario or in a
+//! [`Remark`], and every remark is a comment in the scenario.
 
 mod cluster;
 mod compose;
@@ -27,38 +27,37 @@ pub use model::{Place, Remark, Stand};
 use model::Found;
 use variables::Variables;
 
-/// Files larger than this are no configuration.
+/// Maximum size of an input file, in bytes.
 const LARGEST: usize = 1 << 20;
 
-/// A file that was read, with the name that messages use.
+/// An input file, with the name to use in messages.
 #[derive(Clone, Copy, Debug)]
 pub struct Source<'a> {
-    /// `docker-compose.yml`; its ending says what it holds.
+    /// For example `docker-compose.yml`; the extension determines the format.
     pub name: &'a str,
-    /// Its text.
     pub text: &'a str,
 }
 
-/// A scenario made of files.
+/// Result of an import.
 #[derive(Clone, Debug)]
 pub struct Imported {
     /// The text of the scenario, with the remarks as comments.
     pub scenario: String,
-    /// What has no counterpart, or another one than people may think.
+    /// Items that were dropped, or that behave differently than a user might expect.
     pub remarks: Vec<Remark>,
-    /// Where each of the servers stands now, in the order of the files.
+    /// Node of each imported server, in file order.
     pub nodes: Vec<Stand>,
 }
 
-/// Why there is no scenario.
+/// Reason why the files cannot be imported.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("error: {place}: {why}\n  = help: {help}")]
 pub struct Refused {
-    /// The file, with line and column where there are some.
+    /// The file, with line and column if known.
     pub place: Place,
-    /// What stands there.
+    /// Description of the problem.
     pub why: String,
-    /// What to do.
+    /// Suggested remedy.
     pub help: String,
 }
 
@@ -68,7 +67,7 @@ impl Refused {
     }
 }
 
-/// What a file holds.
+/// Format of an input file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Form {
     Compose,
@@ -77,7 +76,7 @@ enum Form {
     Environment,
 }
 
-/// By its ending; by its first telling line if that says nothing.
+/// Detects the format from the extension, or else from the first line that is neither blank nor a comment.
 fn form(source: &Source<'_>) -> Form {
     let name = source.name.to_ascii_lowercase();
     let ends = |endings: &[&str]| endings.iter().any(|ending| name.ends_with(ending));
@@ -102,16 +101,16 @@ pub fn decode(name: &str, bytes: &[u8]) -> Result<String, wire::text::NoText> {
     }
 }
 
-/// The files that a compose file refers to, as it names them: `env_file`, and `file` of `extends`. One that cannot be
-/// read names none; [`import`] says why.
+/// Returns the files that a compose file refers to, as written in `env_file` and in the `file` of `extends`.
+/// Returns none for an invalid file; [`import`] reports the error.
 pub fn referred(source: &Source<'_>) -> Vec<String> {
     if form(source) == Form::Compose { compose::referred(source) } else { Vec::new() }
 }
 
-/// Makes a scenario of a compose file (several are laid over each other, as `docker compose -f A -f B` does), or of the
-/// properties files of all servers. A file that ends in `.env` gives values to a compose file's variables.
+/// Builds a scenario from compose files (merged as by `docker compose -f A -f B`), or from the properties
+/// files of all servers. A file ending in `.env` supplies values for the variables of compose files.
 ///
-/// Those of `others` that a compose file refers to are read with it, by the names that it has for them.
+/// `others` holds the files that a compose file may refer to, under the names that it uses for them.
 pub fn import(sources: &[Source<'_>], others: &[Source<'_>]) -> Result<Imported, Refused> {
     let mut found = Found::default();
     let mut variables = Variables::default();
@@ -122,7 +121,7 @@ pub fn import(sources: &[Source<'_>], others: &[Source<'_>]) -> Result<Imported,
             return Err(Refused::new(
                 Place::file(source.name),
                 why,
-                "name the compose or properties files alone",
+                "pass only compose or properties files",
             ));
         }
         match form(source) {
@@ -132,7 +131,7 @@ pub fn import(sources: &[Source<'_>], others: &[Source<'_>]) -> Result<Imported,
         }
     }
     if let (Some(_), Some(other)) = (composes.first(), properties.first()) {
-        let why = "a properties file beside a compose file";
+        let why = "cannot import a properties file together with a compose file";
         let help = "import the compose file alone, or the properties files of all servers";
         return Err(Refused::new(Place::file(other.name), why, help));
     }
@@ -145,7 +144,7 @@ pub fn import(sources: &[Source<'_>], others: &[Source<'_>]) -> Result<Imported,
     if found.servers.is_empty() {
         let name = sources.first().map_or("nothing", |source| source.name);
         let help = "expected a docker-compose.yml with a Kafka image such as apache/kafka, or server.properties files";
-        return Err(Refused::new(Place::file(name), "there is no Kafka server in it", help));
+        return Err(Refused::new(Place::file(name), "no Kafka server found", help));
     }
     let names: Vec<&str> = sources.iter().map(|source| source.name).collect();
     let draft = cluster::draft(&names.join(", "), found)?;

@@ -1,25 +1,25 @@
-//! What was found in the files, before it has a place in a scenario.
+//! The contents of the imported files, before they are mapped to a scenario.
 
 use std::fmt;
 
-/// A place in a file.
+/// A location in a file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Place {
-    /// As the user named it.
+    /// Name as given by the user.
     pub file: String,
-    /// From 1; 0 stands for the whole file.
+    /// Counted from 1; 0 means the whole file.
     pub line: usize,
-    /// From 1; 0 stands for the whole line.
+    /// Counted from 1; 0 means the whole line.
     pub column: usize,
 }
 
 impl Place {
-    /// A whole file.
+    /// Refers to a whole file.
     pub(crate) fn file(name: &str) -> Place {
         Place { file: name.to_owned(), line: 0, column: 0 }
     }
 
-    /// A line.
+    /// Refers to a whole line.
     pub(crate) fn line(name: &str, line: usize) -> Place {
         Place { file: name.to_owned(), line, column: 0 }
     }
@@ -35,16 +35,15 @@ impl fmt::Display for Place {
     }
 }
 
-/// Something that has no counterpart in the scenario, or another one than people may think.
+/// An item that the scenario drops, or treats differently than a user might expect.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Remark {
-    /// The file.
     pub file: String,
-    /// Every line that says it; empty if none does.
+    /// Lines on which the item occurs; empty if it is not written anywhere.
     pub lines: Vec<usize>,
-    /// What it is about: `KAFKA_JMX_PORT`.
+    /// The item, for example `KAFKA_JMX_PORT`.
     pub what: String,
-    /// What becomes of it, in words.
+    /// Explanation of how the item was handled.
     pub why: String,
 }
 
@@ -56,12 +55,12 @@ impl fmt::Display for Remark {
     }
 }
 
-/// All remarks, each thing once.
+/// A list of remarks without duplicates.
 #[derive(Clone, Debug, Default)]
 pub struct Remarks(pub Vec<Remark>);
 
 impl Remarks {
-    /// One more. Several lines that say the same become one remark.
+    /// Adds a remark, merging it with an equal one on other lines.
     pub fn add(&mut self, place: &Place, what: impl Into<String>, why: impl Into<String>) {
         let (what, why) = (what.into(), why.into());
         let lines = (place.line > 0).then_some(place.line);
@@ -79,50 +78,48 @@ impl Remarks {
     }
 }
 
-/// Where a server of the files stands in the scenario: what people who know the files look for.
+/// Maps an imported server, as users know it from the files, to its node in the scenario.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stand {
-    /// `broker-1`
+    /// Name of the node, for example `broker-1`.
     pub node: String,
-    /// Its service, container and host names; the name of its properties file.
+    /// Service, container and host names, or the name of the properties file.
     pub names: Vec<String>,
-    /// Where clients reach it according to the files: `localhost:9092`, `kafka1:19092`.
+    /// Client addresses according to the files: `localhost:9092`, `kafka1:19092`.
     pub addresses: Vec<String>,
 }
 
-/// A setting, with the words that the file uses for it.
+/// A server setting, with its spelling in the file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Setting {
-    /// `min.insync.replicas`
+    /// Kafka's name, for example `min.insync.replicas`.
     pub name: String,
-    /// Its value.
     pub value: String,
-    /// What stands in the file: `KAFKA_MIN_INSYNC_REPLICAS`.
+    /// Name as written in the file, for example `KAFKA_MIN_INSYNC_REPLICAS`.
     pub written: String,
-    /// Where.
     pub place: Place,
 }
 
 /// A Kafka server.
 #[derive(Clone, Debug, Default)]
 pub struct Server {
-    /// Its names, that of its service or file first.
+    /// The name of the service or file comes first.
     pub names: Vec<String>,
-    /// Where it begins.
+    /// Start of the server's definition.
     pub place: Place,
-    /// Its settings. A later one replaces an earlier one.
+    /// A later setting overrides an earlier one.
     pub settings: Vec<Setting>,
-    /// Ports of the host that lead to its own.
+    /// Published ports, as (host port, container port).
     pub ports: Vec<(u16, u16)>,
 }
 
 impl Server {
-    /// The last value of a setting.
+    /// Returns the last occurrence of a setting.
     pub fn setting(&self, name: &str) -> Option<&Setting> {
         self.settings.iter().rev().find(|s| s.name == name)
     }
 
-    /// The same as text; what is empty is not set.
+    /// Returns the trimmed value of a setting; an empty value counts as unset.
     pub fn value(&self, name: &str) -> Option<&str> {
         self.setting(name).map(|s| s.value.trim()).filter(|value| !value.is_empty())
     }
@@ -131,29 +128,24 @@ impl Server {
 /// A topic that a script or a variable creates.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Topic {
-    /// Its name.
     pub name: String,
-    /// How many partitions, if that is said.
     pub partitions: Option<u32>,
-    /// How many replicas, if that is said.
     pub replication_factor: Option<u32>,
-    /// The replicas of each partition, if they are said.
+    /// Replicas of each partition, if given explicitly.
     pub assignment: Option<Vec<Vec<i32>>>,
-    /// Its settings.
     pub config: Vec<(String, String)>,
-    /// Where it is created.
+    /// Location of the command or variable that creates the topic.
     pub place: Place,
 }
 
-/// All that the files say.
+/// Everything found in the files.
 #[derive(Clone, Debug, Default)]
 pub struct Found {
-    /// Kafka's servers.
     pub servers: Vec<Server>,
     /// Topics that exist from the start.
     pub topics: Vec<Topic>,
-    /// How many ZooKeeper servers there are.
+    /// Number of ZooKeeper servers.
     pub zookeepers: usize,
-    /// What was left out so far.
+    /// Remarks collected so far.
     pub remarks: Remarks,
 }

@@ -6,7 +6,7 @@ use wire::properties::{MalformedEscape, parse};
 use super::model::{Found, Server, Setting};
 use super::{Place, Refused, Source};
 
-/// What a server's file has, and no other of Kafka's files.
+/// Keys that occur in a server's file and in no other Kafka properties file.
 const SERVERS: [&str; 8] = [
     "process.roles",
     "node.id",
@@ -18,10 +18,10 @@ const SERVERS: [&str; 8] = [
     "zookeeper.connect",
 ];
 
-/// The server that a file configures.
+/// Adds the server that a file configures.
 pub fn servers(source: &Source<'_>, found: &mut Found) -> Result<(), Refused> {
     let properties = parse(source.text).map_err(|MalformedEscape { line }| {
-        let why = "`\\u` stands here without four hexadecimal digits behind it";
+        let why = "`\\u` must be followed by four hexadecimal digits";
         Refused::new(
             Place::line(source.name, line),
             why,
@@ -31,7 +31,7 @@ pub fn servers(source: &Source<'_>, found: &mut Found) -> Result<(), Refused> {
     let has = |key: &str| properties.iter().any(|p| p.key == key);
     if has("clientPort") || has("dataDir") {
         found.zookeepers += 1;
-        let why = "controllers do ZooKeeper's work since Kafka 4.0";
+        let why = "KRaft controllers replace ZooKeeper since Kafka 4.0";
         found.remarks.add(&Place::file(source.name), "zookeeper.properties", why);
         return Ok(());
     }
@@ -39,7 +39,7 @@ pub fn servers(source: &Source<'_>, found: &mut Found) -> Result<(), Refused> {
         let known = properties.iter().any(|p| node_key(&p.key).is_some());
         let why = match known {
             true => "this file configures a client or a tool, not a Kafka server",
-            false => "there are no settings of a Kafka server in it",
+            false => "no Kafka server settings found",
         };
         let help = "expected a server.properties with node.id or broker.id, and listeners";
         return Err(Refused::new(Place::file(source.name), why, help));

@@ -1,18 +1,19 @@
-//! The commands that containers run: topics that they create, settings that they give a server.
+//! Extracts created topics and server overrides from the commands that containers run.
 //!
-//! A script is read as far as such scripts go: quotes, `\` at the end of a line, `;`, `&&`, `||`, `|`, `&`, variables,
-//! and `for NAME in …; do … done`. What decides at run time (`if`, `$(…)`) is not decided here.
+//! The parser covers what such scripts typically use: quotes, `\` at the end of a line, `;`, `&&`, `||`, `|`,
+//! `&`, variables, and `for NAME in …; do … done`. Constructs that depend on run time (`if`, `$(…)`) are not
+//! evaluated.
 
 use super::Place;
 use super::model::{Found, Topic};
 use super::variables::Variables;
 
-/// So many commands are followed, those of loops counted each time.
+/// Maximum number of commands to evaluate, counting each loop iteration.
 const MOST: usize = 10_000;
-/// So deep may scripts lie in each other: `sh -c "bash -c '…'"`.
+/// Maximum nesting of scripts, as in `sh -c "bash -c '…'"`.
 const DEEPEST: usize = 4;
 
-/// The words of the commands in a script. A `$` that the shell leaves alone is written `$$`.
+/// Splits a script into commands and words. A literal `$` is escaped as `$$`.
 fn commands(script: &str) -> Vec<Vec<String>> {
     let (mut all, mut words, mut word) = (Vec::new(), Vec::new(), None::<String>);
     let (mut quote, mut chars) = (None, script.chars().peekable());
@@ -46,35 +47,34 @@ fn commands(script: &str) -> Vec<Vec<String>> {
     all
 }
 
-/// Words that may stand before a command.
+/// Words that may precede a command.
 const BEFORE: [&str; 10] = ["do", "then", "else", "elif", "if", "{", "!", "exec", "time", "nohup"];
 
-/// Scripts that create no topics: Kafka's own, and those of its images.
+/// Prefixes of scripts that create no topics: Kafka's own, and those of its images.
 const KNOWN: [&str; 4] = ["kafka-", "zookeeper-", "start-kafka", "wait-for"];
 
-/// Reads what a container runs.
+/// Evaluates the command of a container.
 pub struct Reader<'a> {
-    /// Values that its shell knows.
+    /// Variables of the container's shell.
     pub variables: Variables,
-    /// Where the command stands.
+    /// Location of the command.
     pub place: Place,
-    /// Takes topics and remarks.
+    /// Receives topics and remarks.
     pub found: &'a mut Found,
-    /// What `kafka-server-start` is given with `--override`.
+    /// `--override` arguments of `kafka-server-start`.
     pub overrides: Vec<(String, String)>,
-    /// Whether it runs a script that lies in a file of its own.
+    /// True if the command runs a separate script file, which is not read.
     pub unread: bool,
-    /// So many commands are still followed.
+    /// Remaining command budget.
     left: usize,
 }
 
 impl<'a> Reader<'a> {
-    /// Of a container whose shell knows these values.
     pub fn new(variables: Variables, place: Place, found: &'a mut Found) -> Reader<'a> {
         Reader { variables, place, found, overrides: Vec::new(), unread: false, left: MOST }
     }
 
-    /// The words of a container's command: perhaps a shell with a script.
+    /// Evaluates a container's command, which may be a shell with a script.
     pub fn words(&mut self, words: &[String], depth: usize) {
         let is_script =
             |word: &String| word.starts_with('-') && !word.starts_with("--") && word.ends_with('c');
@@ -85,12 +85,12 @@ impl<'a> Reader<'a> {
     }
 
     fn script(&mut self, script: &str, depth: usize) {
-        // The loops around a command: a name, and the values that it takes.
+        // Enclosing loops, each with its variable and values.
         let mut loops: Vec<(String, Vec<String>)> = Vec::new();
         for mut words in commands(script) {
             while let Some(word) = words.first().map(String::as_str) {
                 match word {
-                    // They end with `done`, as `for` does.
+                    // These loops also end with `done`.
                     "while" | "until" => loops.push((String::new(), vec![String::new()])),
                     _ if BEFORE.contains(&word) => {}
                     _ => break,
@@ -108,7 +108,7 @@ impl<'a> Reader<'a> {
                 }
                 ["done", ..] => drop(loops.pop()),
                 [only] if is_assignment(only) => {
-                    let (name, value) = only.split_once('=').expect("just looked at");
+                    let (name, value) = only.split_once('=').expect("an assignment contains `=`");
                     let value = self.variables.fill(value).text;
                     self.variables.0.insert(name.to_owned(), value);
                 }
@@ -117,7 +117,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// A command, once for each value of the loops around it.
+    /// Evaluates a command once for each iteration of its enclosing loops.
     fn each(&mut self, loops: &[(String, Vec<String>)], words: &[String], depth: usize) {
         let times = loops.iter().map(|(_, values)| values.len()).fold(1, usize::saturating_mul);
         for number in 0..times {
@@ -138,7 +138,7 @@ impl<'a> Reader<'a> {
             let name = word.rsplit('/').next().unwrap_or_default();
             name.strip_suffix(".sh").unwrap_or(name).to_owned()
         };
-        // `echo kafka-topics --create …` only tells what comes.
+        // `echo kafka-topics --create …` only prints the command.
         let does = words.first().is_some_and(|first| first != "echo");
         for (at, word) in words.iter().enumerate().filter(|_| does) {
             let arguments = Arguments::of(&words[at + 1..]);
@@ -164,7 +164,7 @@ impl<'a> Reader<'a> {
     fn topic(&mut self, arguments: &Arguments<'_>) {
         let name = arguments.last("topic").unwrap_or_default().trim();
         if name.is_empty() || name.contains('$') {
-            let why = "its name is known only when the script runs; add it to \"topics\" by hand";
+            let why = "the topic name is known only at run time; add it to \"topics\" by hand";
             return self.found.remarks.add(&self.place, "kafka-topics --create", why);
         }
         let number = |option: &str| arguments.last(option).and_then(|value| value.trim().parse().ok());
@@ -226,7 +226,7 @@ impl<'a> Arguments<'a> {
     }
 }
 
-/// Topics of wurstmeister's `KAFKA_CREATE_TOPICS`: `NAME:PARTITIONS:REPLICAS[:CLEANUP_POLICY]`, separated by commas.
+/// Parses wurstmeister's `KAFKA_CREATE_TOPICS`: comma-separated `NAME:PARTITIONS:REPLICAS[:CLEANUP_POLICY]`.
 pub fn listed(list: &str, place: &Place, found: &mut Found) {
     for item in list.split([',', '\n']).map(str::trim).filter(|item| !item.is_empty()) {
         let parts: Vec<&str> = item.split(':').map(str::trim).collect();

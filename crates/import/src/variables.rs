@@ -1,22 +1,21 @@
-//! `${VARIABLE:-default}`: variables as Docker Compose and shells fill them in.
+//! Variable interpolation (`${VARIABLE:-default}`) as in Docker Compose and shells.
 
 use std::collections::BTreeMap;
 
-/// So deep may defaults lie in each other.
+/// Maximum nesting of defaults.
 const DEEPEST: usize = 16;
-/// So long may a variable be with its default. Braces that nobody closes are not looked for without end.
+/// Maximum length of a braced variable with its default; bounds the search for a closing brace.
 const LONGEST: usize = 4_096;
 
 /// Values by name.
 #[derive(Clone, Debug, Default)]
 pub struct Variables(pub BTreeMap<String, String>);
 
-/// A text with its variables filled in.
+/// Result of interpolating a text.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Filled {
-    /// The text.
     pub text: String,
-    /// Variables without a value and without a default; nothing stands in their place.
+    /// Variables with neither a value nor a default; they expand to nothing.
     pub missing: Vec<String>,
 }
 
@@ -34,7 +33,7 @@ impl Variables {
         }
     }
 
-    /// Fills in all variables of a text. `$$` is a dollar sign.
+    /// Interpolates all variables in a text. `$$` is a literal dollar sign.
     pub fn fill(&self, text: &str) -> Filled {
         let mut filled = Filled::default();
         self.fill_into(text, &mut filled, 0);
@@ -71,7 +70,7 @@ impl Variables {
         }
     }
 
-    /// What stands between `${` and `}`.
+    /// Expands the text between `${` and `}`.
     fn braced(&self, inner: &str, filled: &mut Filled, depth: usize) {
         let end = inner.find(|c: char| !c.is_ascii_alphanumeric() && c != '_').unwrap_or(inner.len());
         let (name, rest) = inner.split_at(end);
@@ -91,7 +90,7 @@ impl Variables {
     }
 }
 
-/// The text up to the brace that closes an open one, and what follows.
+/// Splits a text at the brace that closes an already open one.
 fn braced(text: &str) -> Option<(&str, &str)> {
     let mut depth = 1;
     for (at, c) in text.char_indices().take(LONGEST) {

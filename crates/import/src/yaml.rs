@@ -1,4 +1,4 @@
-//! YAML as a tree that knows its places, with anchors and merges (`<<`) resolved.
+//! A YAML tree with line numbers, with anchors and merges (`<<`) resolved.
 //!
 //! The parser is `saphyr-parser`. Anchored parts are shared, not copied, and depth and size are bounded: a file of a few
 //! lines cannot grow into gigabytes.
@@ -10,9 +10,9 @@ use saphyr_parser::{Event, Marker, Parser, ScalarStyle, ScanError};
 
 use super::{Place, Refused, Source};
 
-/// So deep may lists and maps lie in each other.
+/// Maximum nesting of lists and maps.
 const DEEPEST: usize = 64;
-/// So many entries may a file have, those of merges counted each time.
+/// Maximum number of entries in a file, counting merged ones each time.
 const MOST: usize = 100_000;
 
 const HELP: &str = "`docker compose config` shows how Docker reads the file";
@@ -20,38 +20,32 @@ const HELP: &str = "`docker compose config` shows how Docker reads the file";
 /// A node of the tree.
 #[derive(Clone, Debug)]
 pub struct Node {
-    /// Its line.
     pub line: usize,
-    /// What it is.
     pub value: Value,
 }
 
-/// What stands there. Numbers and truth values are the text that was written.
+/// Value of a node. Numbers and booleans are kept as text.
 #[derive(Clone, Debug)]
 pub enum Value {
-    /// `~`, `null`, or nothing at all.
+    /// `~`, `null`, or an empty value.
     Null,
-    /// Anything else that is no list and no map.
+    /// Any other scalar.
     Text(String),
-    /// A list.
     List(Vec<Rc<Node>>),
-    /// A map, in its own order.
+    /// Entries in file order.
     Map(Vec<Entry>),
 }
 
 /// A key and its value.
 #[derive(Clone, Debug)]
 pub struct Entry {
-    /// The key.
     pub key: String,
-    /// Its line.
     pub line: usize,
-    /// Its value.
     pub node: Rc<Node>,
 }
 
 impl Node {
-    /// The entries of a map; none if this is something else.
+    /// Returns the entries of a map; empty for any other value.
     pub fn entries(&self) -> &[Entry] {
         match &self.value {
             Value::Map(entries) => entries,
@@ -59,12 +53,11 @@ impl Node {
         }
     }
 
-    /// The value of a key.
+    /// Returns the value of a key.
     pub fn field(&self, key: &str) -> Option<&Rc<Node>> {
         self.entries().iter().find(|entry| entry.key == key).map(|entry| &entry.node)
     }
 
-    /// The text.
     pub fn text(&self) -> Option<&str> {
         match &self.value {
             Value::Text(text) => Some(text),
@@ -72,7 +65,7 @@ impl Node {
         }
     }
 
-    /// The elements of a list; a single text is a list of one.
+    /// Returns the elements of a list; a single scalar counts as a list of one.
     pub fn items(self: &Rc<Node>) -> Vec<Rc<Node>> {
         match &self.value {
             Value::List(items) => items.clone(),
@@ -82,10 +75,10 @@ impl Node {
     }
 }
 
-/// Reads the first document of a file; says at which line another one begins.
+/// Parses the first document of a file. Also returns the line on which a second document starts, if any.
 pub fn parse(source: &Source<'_>) -> Result<(Rc<Node>, Option<usize>), Refused> {
-    // Docker's parser takes a bracket that closes at the column of its key, which YAML 1.2 does not allow, and many
-    // files have one. Blanks before it change nothing.
+    // Docker's parser accepts a closing bracket in the column of its key, which is common but invalid in YAML
+    // 1.2. Indenting such lines does not change their meaning.
     strict(source).or_else(|refused| {
         let closes = |line: &str| line.trim_start().starts_with([']', '}']);
         let moved = |line: &str| {
@@ -111,7 +104,7 @@ fn strict(source: &Source<'_>) -> Result<(Rc<Node>, Option<usize>), Refused> {
     Ok((root.unwrap_or_else(empty), None))
 }
 
-/// A list or a map that has not ended.
+/// A list or map that is still being parsed.
 struct Open {
     anchor: usize,
     line: usize,
@@ -134,15 +127,15 @@ impl Builder<'_> {
     }
 
     fn no_yaml(&self, error: &ScanError) -> Refused {
-        self.refuse(*error.marker(), format!("this is no YAML: {}", error.info()))
+        self.refuse(*error.marker(), format!("invalid YAML: {}", error.info()))
     }
 
-    /// Takes an event. Gives the document once it is whole.
+    /// Handles a parser event. Returns the document once it is complete.
     fn take(&mut self, event: Event<'_>, at: Marker) -> Result<Option<Rc<Node>>, Refused> {
         let (anchor, value) = match event {
             Event::Alias(anchor) => {
                 let known = self.anchors.get(&anchor).cloned();
-                let node = known.ok_or_else(|| self.refuse(at, "this alias refers to what it stands in"))?;
+                let node = known.ok_or_else(|| self.refuse(at, "recursive YAML alias"))?;
                 return self.put(node, at);
             }
             Event::Scalar(text, style, anchor, _) => {
@@ -153,7 +146,7 @@ impl Builder<'_> {
             Event::SequenceStart(anchor, _) => return self.begin(anchor, at, Value::List(Vec::new())),
             Event::MappingStart(anchor, _) => return self.begin(anchor, at, Value::Map(Vec::new())),
             Event::SequenceEnd | Event::MappingEnd => {
-                let open = self.open.pop().expect("the parser ends what it began");
+                let open = self.open.pop().expect("the parser emits an end event only after its start event");
                 let value = self.merged(open.value, at)?;
                 return self.end(open.anchor, Node { line: open.line, value }, at);
             }
@@ -164,7 +157,7 @@ impl Builder<'_> {
 
     fn begin(&mut self, anchor: usize, at: Marker, value: Value) -> Result<Option<Rc<Node>>, Refused> {
         if self.open.len() >= DEEPEST {
-            return Err(self.refuse(at, format!("more than {DEEPEST} lists and maps lie in each other here")));
+            return Err(self.refuse(at, format!("lists and maps are nested more than {DEEPEST} levels deep")));
         }
         self.open.push(Open { anchor, line: at.line(), value, key: None });
         Ok(None)
@@ -181,12 +174,12 @@ impl Builder<'_> {
     fn counted(&mut self, more: usize, at: Marker) -> Result<(), Refused> {
         self.count += more;
         if self.count > MOST {
-            return Err(self.refuse(at, format!("the file has more than {MOST} entries up to here")));
+            return Err(self.refuse(at, format!("the file has more than {MOST} entries")));
         }
         Ok(())
     }
 
-    /// Puts a whole node where it belongs.
+    /// Adds a complete node to its parent, or returns it if it is the root.
     fn put(&mut self, node: Rc<Node>, at: Marker) -> Result<Option<Rc<Node>>, Refused> {
         self.counted(1, at)?;
         let Some(open) = self.open.last_mut() else { return Ok(Some(node)) };
@@ -197,10 +190,10 @@ impl Builder<'_> {
                 let key = match &node.value {
                     Value::Text(text) => text.clone(),
                     Value::Null => String::new(),
-                    _ => return Err(self.refuse(at, "a list or a map stands here, expected a key")),
+                    _ => return Err(self.refuse(at, "expected a key, found a list or a map")),
                 };
                 if key != "<<" && entries.iter().any(|entry| entry.key == key) {
-                    return Err(self.refuse(at, format!("the key \"{key}\" stands here a second time")));
+                    return Err(self.refuse(at, format!("duplicate key \"{key}\"")));
                 }
                 open.key = Some((key, at.line()));
             }
@@ -209,7 +202,7 @@ impl Builder<'_> {
         Ok(None)
     }
 
-    /// A map with what it merges. Its own keys go first, then those of the earlier maps.
+    /// Resolves the merge keys of a map. Its own keys take precedence, then those of earlier merged maps.
     fn merged(&mut self, value: Value, at: Marker) -> Result<Value, Refused> {
         let Value::Map(entries) = value else { return Ok(value) };
         let (merges, mut own): (Vec<Entry>, Vec<Entry>) = entries.into_iter().partition(|e| e.key == "<<");
@@ -218,7 +211,7 @@ impl Builder<'_> {
             _ => vec![entry.node.clone()],
         }) {
             if !matches!(part.value, Value::Map(_)) {
-                return Err(self.refuse(at, "`<<` merges maps, and something else stands here"));
+                return Err(self.refuse(at, "the value of `<<` must be a map or a list of maps"));
             }
             self.counted(part.entries().len() * own.len().max(1) / 16 + 1, at)?;
             for entry in part.entries() {
@@ -266,7 +259,7 @@ mod tests {
         assert_eq!(root.field("a").unwrap().field("b").unwrap().entries()[0].line, 5);
     }
 
-    /// The "billion laughs": ten times ten times ten … of the same.
+    /// The "billion laughs" attack: nested aliases that multiply by ten at each level.
     #[test]
     fn a_small_file_stays_small() {
         let mut text = "a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n".to_owned();
@@ -275,7 +268,7 @@ mod tests {
             text.push_str(&format!("a{n}: &a{n} [{before}]\n"));
         }
         assert_eq!(read(&text).unwrap().entries().len(), 60);
-        assert!(read(&("- ".repeat(100) + "x")).unwrap_err().why.contains("lie in each other"));
+        assert!(read(&("- ".repeat(100) + "x")).unwrap_err().why.contains("nested more than"));
         assert!(read(&"[".repeat(5_000)).is_err());
     }
 

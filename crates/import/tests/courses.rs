@@ -1,4 +1,5 @@
-//! Files as courses have them: every scenario runs, and whatever a file sets is in the scenario or in its comments.
+//! Tests with files from real courses: every scenario runs, and every setting appears in the scenario or its
+//! comments.
 
 use std::path::Path;
 
@@ -16,13 +17,13 @@ fn read(names: &[&str]) -> (String, Result<Imported, import::Refused>) {
     (texts.concat(), import(&sources, &[]))
 }
 
-/// Imports, runs, and gives the scenario's text.
+/// Imports the files, runs the scenario and returns its text.
 fn runs(names: &[&str]) -> String {
     let (texts, imported) = read(names);
     let scenario = imported.unwrap_or_else(|e| panic!("{e}")).scenario;
-    let sheet = sim::scenario::parse(Path::new("imported.json"), scenario.clone()).expect("it loads");
-    let sheet = sheet.variant(None).expect("the sheet as it stands");
-    let report = runner::run(&sheet, &RunOptions::of_seed(1)).expect("it runs").report;
+    let sheet = sim::scenario::parse(Path::new("imported.json"), scenario.clone()).expect("the imported scenario parses");
+    let sheet = sheet.variant(None).expect("the default variant exists");
+    let report = runner::run(&sheet, &RunOptions::of_seed(1)).expect("the imported scenario runs").report;
     assert_eq!(report.verdict, Verdict::Pass, "{names:?}: {:?}", report.why);
     for word in texts.lines().filter(|line| !line.trim().starts_with('#')).flat_map(|line| {
         line.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').filter(|word| word.starts_with("KAFKA_"))
@@ -45,7 +46,7 @@ fn compose_files_of_all_images() {
     assert!(runs(&["apache-one.yml"]).contains("\"controllers\": \"combined\""));
     assert!(
         runs(&["apache-combined.yml"])
-            .contains("broker-3 is kafka-3, there at kafka-3:19092 and localhost:49092")
+            .contains("broker-3 is kafka-3, originally at kafka-3:19092 and localhost:49092")
     );
     let confluent = runs(&["confluent-zookeeper.yml"]);
     assert!(
@@ -60,32 +61,32 @@ fn compose_files_of_all_images() {
     let odd = runs(&["own-build.yml"]);
     assert!(
         odd.contains("did you mean \"num.partitions\"?")
-            && odd.contains("it wants 3 brokers, and the cluster has 1")
+            && odd.contains("it needs 3 brokers, but the cluster has 1")
     );
 }
 
-/// `docker compose -f base.yml -f brokers.yml -f topics.yml`, as courses do it whose file has grown.
+/// `docker compose -f base.yml -f brokers.yml -f topics.yml`, as in courses that split a large file.
 #[test]
 fn files_that_are_laid_over_each_other() {
     let whole = runs(&["course-base.yml", "course-brokers.yml", "course-topics.yml"]);
-    assert!(whole.contains("broker-2 is kafka-broker-2, there at kafka-broker-2:9092 and localhost:29092"));
+    assert!(whole.contains("broker-2 is kafka-broker-2, originally at kafka-broker-2:9092 and localhost:29092"));
     assert!(whole.contains(r#"{ "name": "orders", "partitions": 3, "replication_factor": 3 }"#), "{whole}");
     assert!(whole.contains(r#""name": "bills""#) && whole.contains("./create-topics.sh"), "{whole}");
     assert!(whole.contains("this script was not read"), "{whole}");
     let alone = read(&["course-base.yml"]).1.expect_err("no scenario").to_string();
-    assert!(alone.contains("there is no Kafka server in it"), "{alone}");
+    assert!(alone.contains("no Kafka server found"), "{alone}");
     assert!(runs(&["own-image.yml"]).contains(r#""name": "test", "partitions": 1"#));
 }
 
 #[test]
 fn properties_files() {
     let lab = runs(&["server-0.properties", "server-1.properties", "server-2.properties"]);
-    assert!(lab.contains("\"brokers\": [0, 1, 2]") && lab.contains("there at localhost:9094"));
+    assert!(lab.contains("\"brokers\": [0, 1, 2]") && lab.contains("originally at localhost:9094"));
     assert!(
         runs(&["kraft.properties"]).contains("\"controller.quorum.bootstrap.servers\": \"broker-1:9093\"")
     );
-    // Copied, and the id forgotten.
-    let scenario = read(&["server-0.properties", "server-0.properties"]).1.expect("it is imported").scenario;
+    // A copied file whose id was not changed.
+    let scenario = read(&["server-0.properties", "server-0.properties"]).1.expect("the import succeeds").scenario;
     assert!(scenario.contains("another server has the id 0"), "{scenario}");
 }
 
@@ -101,19 +102,19 @@ fn what_cannot_be_imported_is_told_with_its_place() {
             "services:\n  k:\n    extends:\n      file: b.yml\n",
             "error: a.yml:4: this service extends",
         ),
-        ("a.yml", "services:\n  db:\n    image: postgres\n", "error: a.yml: there is no Kafka server in it"),
+        ("a.yml", "services:\n  db:\n    image: postgres\n", "error: a.yml: no Kafka server found"),
         ("a.yml", "apiVersion: v1\nkind: Kafka\n", "error: a.yml:2: this file is for Kubernetes"),
-        ("a.yml", "", "error: a.yml: there are no services in it"),
+        ("a.yml", "", "error: a.yml: no services found"),
         (
             "c.properties",
             "bootstrap.servers=a:1\n",
-            "error: c.properties: there are no settings of a Kafka server",
+            "error: c.properties: no Kafka server settings found",
         ),
-        ("c.properties", "node.id=1\nlog.dirs=C:\\users\n", "error: c.properties:2: `\\u` stands here"),
+        ("c.properties", "node.id=1\nlog.dirs=C:\\users\n", "error: c.properties:2: `\\u` must be followed by"),
         (
             "c.properties",
             "node.id=1\nprocess.roles=controller\n",
-            "error: c.properties: there are controllers in it",
+            "error: c.properties: found controllers but no broker",
         ),
     ] {
         let told = refused(name, text);
@@ -133,7 +134,7 @@ fn files_that_a_file_refers_to() {
         Source { name: "common.yml", text: common },
         Source { name: "a.env", text: "KAFKA_NUM_PARTITIONS=2\nKAFKA_LOG_RETENTION_MS=60000\n" },
     ];
-    let scenario = import(&[whole], &others).expect("it is imported").scenario;
+    let scenario = import(&[whole], &others).expect("the import succeeds").scenario;
     for part in [
         "\"brokers\": [7]",
         "\"num.partitions\": 5",
@@ -146,7 +147,7 @@ fn files_that_a_file_refers_to() {
     assert!(alone.contains("a.yml:3: this service extends one of another file"), "{alone}");
 }
 
-/// A lab on mirrors: two clusters, each with a node 1.
+/// A mirroring lab: two clusters, each with a node 1.
 #[test]
 fn two_clusters_become_one_and_that_is_told() {
     let service = |name: &str| {
@@ -156,7 +157,7 @@ fn two_clusters_become_one_and_that_is_told() {
         )
     };
     let text = format!("services:\n{}{}", service("dc1"), service("dc2"));
-    let scenario = import(&[Source { name: "a.yml", text: &text }], &[]).expect("it is imported").scenario;
+    let scenario = import(&[Source { name: "a.yml", text: &text }], &[]).expect("the import succeeds").scenario;
     assert!(scenario.contains("\"brokers\": [1, 2]"), "{scenario}");
     assert!(
         scenario.contains("KAFKA_CONTROLLER_QUORUM_VOTERS (13): these are other controllers"),
@@ -164,11 +165,11 @@ fn two_clusters_become_one_and_that_is_told() {
     );
 }
 
-/// What a file says never ends the comment that it is told in.
+/// Text from a file cannot break out of the comment that quotes it.
 #[test]
 fn a_value_stays_inside_its_comment() {
     let text =
         "services:\n  k:\n    image: apache/kafka\n    environment:\n      KAFKA_X: \"1\\n} ] \\\" x\"\n";
-    let scenario = import(&[Source { name: "a\n{.yml", text }], &[]).expect("it is imported").scenario;
+    let scenario = import(&[Source { name: "a\n{.yml", text }], &[]).expect("the import succeeds").scenario;
     assert!(scenario.contains("KAFKA_X"), "{scenario}");
 }

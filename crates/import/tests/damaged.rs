@@ -1,5 +1,5 @@
-//! Files as courses have them, with a part cut out, doubled, moved or changed: each becomes a scenario that loads, or
-//! `import` says what is wrong with it.
+//! Property test with course files in which parts are deleted, duplicated or inserted: each either becomes a
+//! scenario that loads or fails with an import error.
 
 use std::fs;
 use std::path::Path;
@@ -12,17 +12,17 @@ use proptest::prelude::*;
 static FILES: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/files");
     let entries =
-        fs::read_dir(folder).expect("the folder is there").map(|entry| entry.expect("it can be read"));
+        fs::read_dir(folder).expect("tests/files exists").map(|entry| entry.expect("tests/files is readable"));
     let read = |entry: fs::DirEntry| {
-        let text = fs::read_to_string(entry.path()).expect("it is text");
-        (entry.file_name().into_string().expect("its name is text"), text)
+        let text = fs::read_to_string(entry.path()).expect("test files are UTF-8");
+        (entry.file_name().into_string().expect("test file names are UTF-8"), text)
     };
     let mut files: Vec<_> = entries.map(read).collect();
     files.sort();
     files
 });
 
-/// What the notations of these files, shells and our scenarios give a meaning.
+/// Tokens that are significant in these file formats, in shells or in scenarios.
 const TELLING: &[&str] = &[
     "\n",
     "  ",
@@ -65,7 +65,7 @@ const TELLING: &[&str] = &[
     "process.roles=",
 ];
 
-/// Something that happens to a text. Places and lengths are taken modulo what is there.
+/// A mutation of a text. Positions and lengths are taken modulo the text's length.
 #[derive(Clone, Debug)]
 enum Damage {
     Cut { at: usize, len: usize },

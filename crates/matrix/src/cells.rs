@@ -2,27 +2,25 @@
 
 use std::fmt;
 
-/// One combination.
+/// One combination of durability settings: a cell of the matrix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Settings {
-    /// `acks`: all, or only the leader.
     pub acks: Acks,
     /// `min.insync.replicas`
     pub min_isr: u32,
-    /// How many replicas each partition has.
     pub replicas: u32,
     /// `unclean.leader.election.enable`
     pub unclean: bool,
-    /// Whether each message is on the disk before it is acknowledged (`flush.messages=1`).
+    /// True if each message is flushed to disk before it is acknowledged (`flush.messages=1`).
     pub flush: bool,
 }
 
-/// Who has a message before it is acknowledged.
+/// The producer's `acks` setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Acks {
-    /// The leader.
+    /// Only the leader must have the message.
     One,
-    /// All replicas in sync.
+    /// All in-sync replicas must have the message.
     All,
 }
 
@@ -32,25 +30,20 @@ impl fmt::Display for Acks {
     }
 }
 
-/// The values that are combined.
+/// The values to combine for each field of [`Settings`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Axes {
-    /// `acks`
     pub acks: Vec<Acks>,
-    /// `min.insync.replicas`
     pub min_isr: Vec<u32>,
-    /// Replication factors.
     pub replicas: Vec<u32>,
-    /// `unclean.leader.election.enable`
     pub unclean: Vec<bool>,
-    /// Flushing.
     pub flush: Vec<bool>,
 }
 
 impl Axes {
-    /// Every combination that differs from the others. With `acks=1` nobody asks for `min.insync.replicas`; nothing can be
-    /// written if that is above the number of replicas; a single replica has nobody to wait for, and nobody who could be
-    /// elected uncleanly.
+    /// Returns all combinations that behave differently. `min.insync.replicas` has no effect with `acks=1`
+    /// and blocks all writes if it exceeds the replication factor. With a single replica, neither `acks` nor
+    /// unclean elections make a difference.
     pub fn cells(&self) -> Vec<Settings> {
         let mut cells = Vec::new();
         for &acks in &self.acks {
@@ -64,7 +57,7 @@ impl Axes {
                             }
                             if replicas == 1 {
                                 cell.unclean = false;
-                                cell.acks = *self.acks.iter().max().expect("it came from there");
+                                cell.acks = *self.acks.iter().max().expect("the loop is iterating over `acks`, so it is not empty");
                             }
                             if cell.min_isr <= replicas && !cells.contains(&cell) {
                                 cells.push(cell);
@@ -80,9 +73,10 @@ impl Axes {
 }
 
 impl Settings {
-    /// What `--set` takes to put these settings into a scenario whose first topic is written by the client `producer`.
+    /// Returns the `--set` arguments that apply these settings to a scenario's first topic and to the client
+    /// `producer`.
     pub fn overrides(&self, producer: &str) -> Vec<String> {
-        // As many messages as nobody sends: the system writes them when it likes, as it does by default.
+        // Kafka's default, `Long.MAX_VALUE`, leaves flushing to the operating system.
         let flush = if self.flush { "1" } else { "9223372036854775807" };
         let producer = producer.replace('~', "~0").replace('/', "~1");
         vec![

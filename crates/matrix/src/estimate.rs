@@ -1,24 +1,23 @@
-//! How sure a figure is: intervals that hold the true value in 95 of 100 cases.
+//! Estimates with 95% confidence intervals.
 
 /// The 97.5th percentile of the normal distribution.
 const Z: f64 = 1.959_964;
 
-/// A figure with its interval.
+/// A point estimate and the bounds of its confidence interval.
 #[derive(Clone, Copy, Debug, PartialEq, serde::Serialize)]
 pub struct Estimate {
-    /// The figure.
     pub value: f64,
-    /// The interval's lower end.
     pub low: f64,
-    /// Its upper end.
     pub high: f64,
 }
 
-/// A share from the runs' parts and wholes: lost of acknowledged messages, silent of all seconds.
+/// Estimates a proportion from a `(part, total)` pair for each run, such as lost out of acknowledged
+/// messages.
 ///
-/// The interval is Wilson's. What happens within a run hangs together (a power loss takes many messages at once), so a run
-/// with a thousand messages does not count as a thousand observations: the number of observations is the one that a simple
-/// sample with the same variance would have. If nothing, or everything, is in the share, each run counts as one.
+/// The interval is the Wilson score interval. Outcomes within a run are correlated (a power loss destroys
+/// many messages at once), so a thousand messages do not count as a thousand observations: the effective
+/// sample size is that of a simple random sample with the same variance. If the proportion is 0 or 1, each
+/// run counts as one observation.
 pub fn share(runs: impl Iterator<Item = (f64, f64)>) -> Option<Estimate> {
     let runs: Vec<(f64, f64)> = runs.filter(|(_, whole)| *whole > 0.0).collect();
     let (part, whole) = runs.iter().fold((0.0, 0.0), |sum, run| (sum.0 + run.0, sum.1 + run.1));
@@ -32,7 +31,7 @@ pub fn share(runs: impl Iterator<Item = (f64, f64)>) -> Option<Estimate> {
     Some(wilson(value, observations))
 }
 
-/// Wilson's interval of a share in so many observations.
+/// Returns the Wilson score interval for a proportion and a sample size.
 fn wilson(value: f64, observations: f64) -> Estimate {
     let z2 = Z * Z / observations;
     let middle = (value + z2 / 2.0) / (1.0 + z2);
@@ -40,7 +39,8 @@ fn wilson(value: f64, observations: f64) -> Estimate {
     Estimate { value, low: (middle - reach).max(0.0).min(value), high: (middle + reach).min(1.0).max(value) }
 }
 
-/// The median, with the values between which it lies: their places follow from the binomial distribution alone.
+/// Returns the median with a distribution-free confidence interval, whose ranks follow from the binomial
+/// distribution.
 pub fn median(mut values: Vec<f64>) -> Option<Estimate> {
     values.sort_by(f64::total_cmp);
     let count = values.len();
@@ -70,7 +70,7 @@ mod tests {
         assert_eq!(share(std::iter::empty()), None);
     }
 
-    /// A hundred runs of which one loses everything know less than 100,000 messages of which each is lost by itself.
+    /// A hundred runs of which one loses everything give a wider interval than 100,000 independent messages.
     #[test]
     fn messages_of_a_run_hang_together() {
         let one = share((0..100).map(|n| (if n == 0 { 1000.0 } else { 0.0 }, 1000.0))).unwrap();

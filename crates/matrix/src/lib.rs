@@ -1,7 +1,9 @@
-//! What settings of durability cost and save, measured: the same scenario with every combination of them, over many seeds.
+//! Measures the cost and benefit of durability settings by running one scenario with every combination over
+//! many seeds.
 //!
-//! [`cells`] says which combinations there are, [`measure`] what is taken from one run, [`estimate`] how sure the figures
-//! are, and [`show`] prints them. Runs are made by [`sim::sweep::pool`], so the result depends on the seeds alone.
+//! [`cells`] enumerates the combinations, [`measure`] extracts the figures of one run, [`estimate`] computes
+//! confidence intervals, and [`show`] formats the result. Runs are executed by [`sim::sweep::pool`], so the
+//! result depends only on the seeds.
 
 pub mod cells;
 pub mod estimate;
@@ -12,24 +14,22 @@ use cells::Settings;
 use estimate::{Estimate, median, share};
 use measure::Measured;
 
-/// What all runs of a cell gave.
+/// The results of all runs with one combination of settings.
 #[derive(Clone, Debug)]
 pub struct Cell {
-    /// Its settings.
     pub settings: Settings,
-    /// The runs that were measured.
     pub runs: Vec<Measured>,
-    /// Runs that came to no end, with the first seed: they are in no figure.
+    /// Number of runs that did not finish, and the seed of the first. These runs are excluded from all
+    /// figures.
     pub unfinished: Option<(u64, u64)>,
 }
 
 impl Cell {
-    /// One without runs.
     pub fn new(settings: Settings) -> Cell {
         Cell { settings, runs: Vec::new(), unfinished: None }
     }
 
-    /// Adds a run.
+    /// Adds a run; `None` is a run that did not finish.
     pub fn add(&mut self, seed: u64, run: Option<Measured>) {
         match run {
             Some(run) => self.runs.push(run),
@@ -42,7 +42,7 @@ impl Cell {
         share(self.runs.iter().map(|run| (run.lost as f64, run.acked as f64)))
     }
 
-    /// The share of runs that lost at least one.
+    /// The share of runs that lost at least one message.
     pub fn losing_runs(&self) -> Option<Estimate> {
         share(self.runs.iter().map(|run| (f64::from(u8::from(run.lost > 0)), 1.0)))
     }
@@ -52,12 +52,12 @@ impl Cell {
         share(self.runs.iter().map(|run| (run.unwritable, run.seconds)))
     }
 
-    /// The 99th percentile of the latency in the median run, in milliseconds.
+    /// The median over all runs of the p99 latency, in milliseconds.
     pub fn p99_ms(&self) -> Option<Estimate> {
         median(self.runs.iter().filter_map(|run| run.p99_ms).collect())
     }
 
-    /// The run with the lowest seed that shows a loss.
+    /// Returns the run with the lowest seed that lost a message.
     pub fn example(&self) -> Option<&Measured> {
         self.runs.iter().filter(|run| run.lost > 0).min_by_key(|run| run.seed)
     }

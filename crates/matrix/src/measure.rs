@@ -1,26 +1,25 @@
-//! What is taken from one run.
+//! Extracts loss, availability and latency from one run.
 
 use reports::Verdict;
 use sim::runner::{self, RunError, RunOptions};
 use sim::scenario::Scenario;
 
-/// Nothing was written for so long: then producers notice. Pauses between messages are shorter.
+/// A gap between acknowledgements longer than this many seconds counts as an outage. Producers normally send
+/// more often.
 const PAUSE: f64 = 1.0;
 
 /// The figures of a run.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Measured {
-    /// The seed.
     pub seed: u64,
-    /// Messages that were acknowledged.
     pub acked: u64,
-    /// Those of them that no log had in the end.
+    /// Acknowledged messages that were in no log at the end.
     pub lost: u64,
-    /// How long messages were sent, in virtual seconds.
+    /// Duration of the workload, in virtual seconds.
     pub seconds: f64,
-    /// How much of that time nothing was acknowledged, pauses of more than a second counted.
+    /// Seconds of the workload spent in gaps of more than a second without an acknowledgement.
     pub unwritable: f64,
-    /// The 99th percentile from sending to acknowledgement.
+    /// The 99th percentile of the time from send to acknowledgement.
     pub p99_ms: Option<f64>,
 }
 
@@ -33,7 +32,7 @@ pub enum MeasureError {
     NoProducer(String),
 }
 
-/// Runs a seed. `None` is a run that came to no end, an error a world that cannot be built.
+/// Runs one seed. Returns `None` if the run did not finish, and an error if the world cannot be built.
 pub fn measure(scenario: &Scenario, producer: &str, seed: u64) -> Result<Option<Measured>, MeasureError> {
     let outcome = match runner::run(scenario, &RunOptions { history: true, ..RunOptions::of_seed(seed) }) {
         Ok(outcome) => outcome,
@@ -41,7 +40,8 @@ pub fn measure(scenario: &Scenario, producer: &str, seed: u64) -> Result<Option<
         Err(source) => return Err(MeasureError::Run { seed, source }),
     };
     let report = &outcome.report;
-    // What was lost is known after the final read. A violation is what is looked for here; other endings come earlier.
+    // Losses are known only after the final read. A run with a violation gets that far; other failures end it
+    // earlier.
     if !matches!(report.verdict, Verdict::Pass | Verdict::Violation) {
         return Ok(None);
     }
@@ -59,7 +59,8 @@ pub fn measure(scenario: &Scenario, producer: &str, seed: u64) -> Result<Option<
     }))
 }
 
-/// How much of the time from 0 to `end` lies in pauses between acknowledgements that are longer than [`PAUSE`].
+/// Returns the total length of the gaps between acknowledgements that exceed `MIN_OUTAGE_SECONDS`, from 0 to
+/// `end`.
 fn silence(acks: &[f64], end: f64) -> f64 {
     let (mut last, mut sum) = (0.0, 0.0);
     for at in acks.iter().copied().filter(|at| *at < end).chain([end]) {

@@ -1,4 +1,4 @@
-//! The figures as a table for terminals, as JSON, and as a table for a page.
+//! Formats the matrix as a terminal table, a Markdown table or JSON.
 
 use std::fmt::Write;
 
@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::Cell;
 use super::estimate::Estimate;
 
-/// A percentage with two digits that count, and its interval: `0.52 (0.31-0.87)`.
+/// Formats a percentage and its interval with two significant digits: `0.52 (0.31-0.87)`.
 fn percent(estimate: Option<Estimate>) -> String {
     estimate.map_or("-".to_owned(), |e| {
         format!("{} ({}-{})", digits(e.value * 100.0), digits(e.low * 100.0), digits(e.high * 100.0))
@@ -20,7 +20,7 @@ fn seconds(estimate: Option<Estimate>) -> String {
     estimate.map_or("-".to_owned(), |e| format!("{} ({}-{})", of(e.value), of(e.low), of(e.high)))
 }
 
-/// Two digits that count, and never more than three places.
+/// Formats `value` with two significant digits and at most three decimal places.
 fn digits(value: f64) -> String {
     match value {
         v if v >= 9.95 => format!("{v:.0}"),
@@ -31,13 +31,13 @@ fn digits(value: f64) -> String {
     }
 }
 
-/// How many runs each figure is from.
+/// Describes the number of runs per cell.
 fn runs(cells: &[Cell]) -> String {
     let counts = || cells.iter().map(|cell| cell.runs.len());
     match (counts().min().unwrap_or(0), counts().max().unwrap_or(0)) {
-        (1, 1) => "1 run of each".to_owned(),
-        (least, most) if least == most => format!("{most} runs of each"),
-        (least, most) => format!("{least} to {most} runs of each"),
+        (1, 1) => "1 run per row".to_owned(),
+        (least, most) if least == most => format!("{most} runs per row"),
+        (least, most) => format!("{least} to {most} runs per row"),
     }
 }
 
@@ -45,7 +45,7 @@ fn yes(is: bool) -> &'static str {
     if is { "yes" } else { "no" }
 }
 
-/// The columns of a cell, and the seed of a loss.
+/// Returns the table row of a cell. The last column is a seed that lost messages.
 fn columns(cell: &Cell) -> [String; 9] {
     let s = cell.settings;
     [
@@ -61,7 +61,7 @@ fn columns(cell: &Cell) -> [String; 9] {
     ]
 }
 
-/// A table that fits 80 columns. `replay` gives the line that repeats a seed of a cell.
+/// Renders a table that fits 80 columns. `replay` returns the command that reproduces a seed of a cell.
 pub fn terminal(cells: &[Cell], replay: impl Fn(usize, u64) -> String) -> String {
     let mut text = String::from(
         "acks  min  rep-   un-    flush  lost, % of        no writes,        p99,          loss\n\
@@ -74,28 +74,28 @@ pub fn terminal(cells: &[Cell], replay: impl Fn(usize, u64) -> String) -> String
             "{acks:<4}  {min:<3}  {replicas:<5}  {unclean:<5}  {flush:<5}  {lost:<16}  {unwritable:<16}  {p99:<12}  {seed}"
         );
     }
-    let _ = writeln!(text, "\n{}. In brackets: where the true value lies in 95 of 100 cases.", runs(cells));
+    let _ = writeln!(text, "\n{}. In parentheses: the 95% confidence interval.", runs(cells));
     let worst = cells.iter().enumerate().filter_map(|(at, cell)| Some((at, cell.example()?)));
     if let Some((at, run)) = worst.max_by_key(|(_, run)| run.lost) {
         let _ = write!(
             text,
-            "\nThe most lost in one of these seeds: {} messages. See how:\n\n  {}\n",
+            "\nLargest loss among these seeds: {} messages. Reproduce it with:\n\n  {}\n",
             run.lost,
             replay(at, run.seed)
         );
     }
     for cell in cells.iter().filter(|cell| cell.unfinished.is_some()) {
-        let (runs, seed) = cell.unfinished.expect("just looked at");
+        let (runs, seed) = cell.unfinished.expect("the loop only visits cells with unfinished runs");
         let _ = writeln!(
             text,
-            "\n{runs} runs came to no end and are in no figure, first seed {seed}: {:?}",
+            "\n{runs} runs did not finish and are excluded from the figures; the first is seed {seed}: {:?}",
             cell.settings
         );
     }
     text
 }
 
-/// The same for a page in Markdown.
+/// Renders the table in Markdown.
 pub fn markdown(cells: &[Cell]) -> String {
     let mut text = String::from(
         "| acks | min ISR | replicas | unclean | flush | lost, % of acknowledged | no writes, % of time | p99, seconds | seed with a loss |\n\
@@ -137,7 +137,7 @@ struct CellJson {
     reproduce: Option<String>,
 }
 
-/// Everything, as one document.
+/// Renders all results as one JSON document.
 pub fn json(
     scenario: &str,
     seeds: (u64, u64),

@@ -1,7 +1,8 @@
-//! The frames of a run as a capture for Wireshark (pcapng).
+//! Exports the frames of a run as a pcapng capture for Wireshark.
 //!
-//! Each frame is TCP between the addresses of its hosts, at its virtual time. Wireshark knows only older versions of many
-//! requests. So each packet has a comment with the message as JSON, in Kafka's own words.
+//! Each frame becomes TCP segments between the addresses of its hosts, at its virtual time. Wireshark can
+//! decode only older versions of many requests, so each frame also has a comment with the message as JSON,
+//! using Kafka's field names.
 
 use std::borrow::Cow;
 use std::collections::VecDeque;
@@ -25,11 +26,11 @@ use wire::schema::{Schema, json};
 use wire::sorted::SortedMap;
 use wire::{ApiKey, Rope};
 
-/// The most bytes of a frame in one packet: as a capture has them where the network card cuts.
+/// Maximum payload of a packet, as in a capture with TCP segmentation offload.
 const SEGMENT: usize = 32_768;
-/// The longest comment, in characters.
+/// Maximum length of a comment, in characters.
 const LONGEST_COMMENT: usize = 4_000;
-/// Where the ports of clients begin, and how many there are (Linux).
+/// Start and size of Linux's ephemeral port range.
 const CLIENT_PORTS: (u64, u64) = (32_768, 28_232);
 
 /// Writes a capture of all frames whose bytes are known.
@@ -68,7 +69,7 @@ pub fn write(film: &Film, out: impl Write) -> Result<(), String> {
     out.into_inner().flush().map_err(|e| e.to_string())
 }
 
-/// The library calls every error of the system one of reading.
+/// Unwraps IO errors, which the library would describe as read errors.
 fn cause(error: pcap_file::PcapError) -> String {
     match error {
         pcap_file::PcapError::IoError(error) => error.to_string(),
@@ -76,7 +77,7 @@ fn cause(error: pcap_file::PcapError) -> String {
     }
 }
 
-/// The names of all hosts, for Wireshark's columns.
+/// Returns the host names, for Wireshark's address columns.
 fn names(film: &Film) -> NameResolutionBlock<'_> {
     let hosts: SortedMap<&str, &str> = film.hosts.iter().map(|(name, at)| (at.as_str(), &**name)).collect();
     let record = |(at, name): (&&str, &&'_ str)| {
@@ -89,7 +90,7 @@ fn names(film: &Film) -> NameResolutionBlock<'_> {
     NameResolutionBlock { records: hosts.iter().map(record).collect(), options: Vec::new() }
 }
 
-/// What one side has sent: where its next byte stands, and which ends of frames its peer had taken at which time.
+/// One direction of a connection: the next sequence number, and when the peer received each segment.
 #[derive(Default)]
 struct Side {
     next: u32,
@@ -101,9 +102,9 @@ struct Side {
 struct Conversation {
     client_port: u16,
     server_port: u16,
-    /// That of the client, and that of the server.
+    /// The client's side, then the server's.
     sides: [Side; 2],
-    /// Requests that wait for their answers, by correlation id.
+    /// In-flight requests by correlation ID.
     asked: SortedMap<i32, (ApiKey, i16)>,
 }
 
@@ -113,7 +114,7 @@ impl Conversation {
         Conversation { client_port, server_port, sides: Default::default(), asked: SortedMap::new() }
     }
 
-    /// The next segment of a frame, with all headers.
+    /// Builds the packet for the next segment of a frame.
     fn packet(&mut self, film: &Film, flight: &Flight, segment: &[u8]) -> Result<Vec<u8>, String> {
         let address = |proc: u32| {
             let (_, address) = &film.hosts[proc as usize];
@@ -143,7 +144,7 @@ impl Conversation {
         Ok(packet)
     }
 
-    /// What a frame says, in Kafka's words.
+    /// Returns the decoded frame as text.
     fn comment(&mut self, flight: &Flight, frame: &Rope) -> String {
         let mut frame = frame.clone();
         frame.advance(frame.len().min(4));
@@ -151,7 +152,7 @@ impl Conversation {
         let mut told = if flight.answers { self.response(&mut reader) } else { self.request(&mut reader) }
             .unwrap_or_else(|| match flight.answers {
                 true => "response to a request that was sent before step 0".to_owned(),
-                false => "no request of Kafka's protocol".to_owned(),
+                false => "not a Kafka protocol request".to_owned(),
             });
         if let Some((cut, _)) = told.char_indices().nth(LONGEST_COMMENT) {
             told.truncate(cut);
@@ -179,7 +180,7 @@ impl Conversation {
     }
 }
 
-/// Of records and other bytes only the size is told: they are in the packet.
+/// Replaces records and other long byte fields with their size; the bytes are in the packet.
 fn size(_: &str, bytes: &[u8]) -> Option<String> {
     (bytes.len() > 32).then(|| format!("\"{} bytes\"", bytes.len()))
 }

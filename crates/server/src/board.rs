@@ -1,4 +1,5 @@
-//! Where the nodes of a cluster stand: each writes it down for itself, others read it and wait for it.
+//! Shared status of a cluster's nodes: each node updates its own entry, and other threads read or wait for
+//! it.
 
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -7,27 +8,27 @@ use std::time::Duration;
 
 use crate::NodeFailure;
 
-/// Where a node stands.
+/// Lifecycle phase of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Phase {
-    /// It does not run.
+    /// Not running.
     Down,
-    /// It recovers, registers, catches up.
+    /// Recovering, registering and catching up.
     Starting,
-    /// It serves.
+    /// Serving requests.
     Running,
-    /// It runs, but the controllers take it for dead.
+    /// Running, but fenced by the controllers.
     Fenced,
-    /// It leaves in an orderly way.
+    /// Shutting down gracefully.
     Stopping,
-    /// It stands still.
+    /// Suspended, as by SIGSTOP.
     Paused,
     /// The node ended without being stopped or killed.
     Failed(NodeFailure),
 }
 
 impl Phase {
-    /// Whether nothing of it runs.
+    /// Returns true if the node is no longer running.
     pub fn has_ended(&self) -> bool {
         matches!(self, Phase::Down | Phase::Failed(_))
     }
@@ -62,7 +63,7 @@ impl Board {
     }
 
     fn lock(&self) -> MutexGuard<'_, Vec<Phase>> {
-        // Nothing can panic in between that leaves it half written.
+        // No code under this lock can panic halfway through an update, so poisoning is ignored.
         self.phases.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -78,20 +79,21 @@ impl Board {
         self.lock()[at].clone()
     }
 
-    /// Waits until something holds for the phases, or for so long. Whether it holds.
+    /// Waits until the phases satisfy a condition or the timeout expires. Returns true if they satisfy it.
     pub(crate) fn wait(&self, longest: Duration, mut holds: impl FnMut(&[Phase]) -> bool) -> bool {
         let waited = self.changed.wait_timeout_while(self.lock(), longest, |phases| !holds(phases));
         !waited.unwrap_or_else(PoisonError::into_inner).1.timed_out()
     }
 
-    /// The same for what somebody may be tired of waiting for.
+    /// Like `wait`, but also returns once `interrupt` has been called.
     pub(crate) fn wait_unless_hurried(&self, longest: Duration, mut holds: impl FnMut(&[Phase]) -> bool) {
         self.wait(longest, |phases| self.hurried.load(Ordering::Relaxed) || holds(phases));
     }
 
-    /// Ends those waits, from now on.
+    /// Ends all current and future interruptible waits.
     pub(crate) fn hurry(&self) {
-        // Under the lock, so that nobody looks before it and sleeps after it.
+        // Hold the lock so that no waiter can check the flag before the store and sleep after the
+        // notification.
         let _phases = self.lock();
         self.hurried.store(true, Ordering::Relaxed);
         self.changed.notify_all();

@@ -1,4 +1,4 @@
-//! A client or a `kafka-*` command on real sockets: the loop of `client::io`.
+//! Runs a client or a `kafka-*` command on real sockets, with the loop of `client::io`.
 
 use std::collections::VecDeque;
 use std::io;
@@ -23,24 +23,24 @@ use crate::network::Network;
 use crate::seed;
 use crate::wired::Wired;
 
-/// What a client tells.
+/// Output of a running client.
 #[derive(Clone, Debug)]
 pub enum Told {
     /// Text for standard output.
     Stdout(String),
     /// Text for standard error.
     Stderr(String),
-    /// What happened in it; only told if asked for.
+    /// Emitted only if events were requested.
     Event(ClientEvent),
 }
 
-/// A state machine that a [`Stage`] can run: any client.
+/// A client state machine that a [`ClientDriver`] can run.
 pub trait Machine {
-    /// Takes one input, as `client::io` describes it.
+    /// Handles one input, as described in `client::io`.
     fn handle(&mut self, now: Now, input: Input, codecs: &dyn Codecs, out: &mut Outputs);
-    /// When it wants [`Input::Timer`].
+    /// Returns the time at which the client needs [`Input::Timer`].
     fn deadline(&self) -> Option<Instant>;
-    /// Whether it has use for more of [`Outside::feed`] now.
+    /// Returns true if the client can accept more from [`ClientHandle::feed`] now.
     fn takes_input(&self) -> bool {
         true
     }
@@ -60,7 +60,7 @@ impl Machine for Process {
     }
 }
 
-/// What comes from other threads.
+/// A message from another thread.
 enum Asked {
     Input(Input),
     Kill,
@@ -68,23 +68,23 @@ enum Asked {
     Resume,
 }
 
-/// So many pieces of standard input may wait for a client.
+/// Maximum number of queued chunks of standard input.
 const FED: usize = 8;
-/// The exit status of a client that was killed: 128 and SIGKILL.
+/// Exit status of a killed client: 128 + SIGKILL.
 const KILLED: i32 = 137;
 
-/// A place on which a client runs.
+/// Event loop that runs one client.
 pub struct Stage {
     net: Wired,
     clock: Clock,
     asked: Receiver<Asked>,
-    /// What came while it stood still.
+    /// Messages received while the client was paused.
     later: VecDeque<Asked>,
     fed: Receiver<Input>,
     outside: Outside,
 }
 
-/// The way to a client from other threads: standard input, and signals.
+/// Handle through which other threads send standard input and signals to a client.
 #[derive(Clone)]
 pub struct Outside {
     asked: Sender<Asked>,
@@ -93,22 +93,23 @@ pub struct Outside {
 }
 
 impl Outside {
-    /// Gives it an input. False: it has ended.
+    /// Sends an input. Returns false if the client has exited.
     pub fn tell(&self, input: Input) -> bool {
         self.ask(Asked::Input(input))
     }
 
-    /// Gives it standard input, or its end, and waits until there is room for it. False: it has ended.
+    /// Sends standard input or its end, blocking while the queue is full. Returns false if the client has
+    /// exited.
     pub fn feed(&self, input: Input) -> bool {
         self.feed.send(input).is_ok() && self.waker.wake().is_ok()
     }
 
-    /// Ends it as kill -9 does.
+    /// Terminates the client like kill -9.
     pub fn kill(&self) -> bool {
         self.ask(Asked::Kill)
     }
 
-    /// Lets it stand still, as SIGSTOP does, or go on.
+    /// Pauses the client like SIGSTOP, or resumes it.
     pub fn pause(&self, paused: bool) -> bool {
         self.ask(if paused { Asked::Pause } else { Asked::Resume })
     }
@@ -119,14 +120,14 @@ impl Outside {
 }
 
 impl Stage {
-    /// An empty one.
+    /// Creates a driver for a standalone client.
     pub fn new() -> io::Result<Stage> {
         Stage::within("client".into(), Clock::default(), Arc::default())
     }
 
-    /// One for a client of this name in the network of a cluster.
+    /// Creates a driver for a named client in the network of a cluster.
     pub fn within(name: Arc<str>, clock: Clock, network: Arc<Network>) -> io::Result<Stage> {
-        // A client takes what it asked for, whatever its size.
+        // A client accepts responses of any size.
         let limits = Limits { memory: usize::MAX, ..Limits::default() };
         let net = Wired::new(name, network, clock, limits)?;
         let (tell, asked) = channel();
@@ -135,12 +136,12 @@ impl Stage {
         Ok(Stage { net, clock, asked, later: VecDeque::new(), fed, outside })
     }
 
-    /// The way in from other threads.
+    /// Returns a handle for other threads.
     pub fn outside(&self) -> Outside {
         self.outside.clone()
     }
 
-    /// Runs a client to its end. Returns its exit status.
+    /// Runs a client until it exits, and returns its exit status.
     pub fn run(
         mut self,
         mut client: impl Machine,
@@ -161,7 +162,7 @@ impl Stage {
             if next.is_none() {
                 next = self.next();
             }
-            // Answers come first: they make room for more.
+            // Handle responses before standard input, since they free buffer space.
             if next.is_none() && client.takes_input() {
                 next = self.fed.try_recv().ok();
             }
@@ -181,7 +182,8 @@ impl Stage {
         }
     }
 
-    /// What comes from other threads. While it stands still, it waits for its end or for being let go on.
+    /// Returns the next message from another thread. While the client is paused, blocks until it is killed or
+    /// resumed.
     fn next_asked(&mut self) -> Option<Asked> {
         if self.later.is_empty() {
             match self.asked.try_recv().ok()? {
@@ -208,8 +210,8 @@ impl Stage {
                 News::Frame(conn, frame) => Input::Frame { conn, frame },
                 News::Closed(conn, why) => Input::Closed { conn, why },
                 News::Oversized(conn, _) => {
-                    // Whoever answers so is no broker.
-                    self.net.close(conn, "it announced an impossible size");
+                    // A peer that sends such a size is not a broker.
+                    self.net.close(conn, "it announced an invalid frame size");
                     Input::Closed { conn, why: wire::drive::ConnError::Reset }
                 }
                 News::Sent(..) | News::Note(_) | News::Accepted { .. } => continue,
@@ -217,7 +219,7 @@ impl Stage {
         }
     }
 
-    /// Carries out what the client wants. Its exit status, if that is to end.
+    /// Executes the client's outputs. Returns the exit status if it has exited.
     fn carry_out(&mut self, out: &mut Outputs, tell: &mut dyn FnMut(Told)) -> Option<i32> {
         let mut ended = None;
         for output in out.items.drain(..) {
@@ -236,7 +238,7 @@ impl Stage {
     }
 }
 
-/// A `kafka-*` command, with the files that its words name.
+/// Builds a `kafka-*` command, loading the files that its arguments name.
 pub fn command(words: Vec<String>) -> Process {
     let mut spec = CommandSpec { words, ..CommandSpec::default() };
     for word in &spec.words {
@@ -260,10 +262,10 @@ mod tests {
 
     use super::*;
 
-    /// Has no use for standard input at first, and then takes all of it.
+    /// A client that accepts no standard input at first, and later all of it.
     struct Late {
         begins_at: Option<Instant>,
-        /// How many pieces were handed in.
+        /// Number of chunks fed so far.
         fed: Arc<AtomicUsize>,
         taken: usize,
     }
@@ -311,7 +313,7 @@ mod tests {
     fn a_console_producer_reads_no_further_than_it_sends() {
         let words = ["kafka-console-producer", "--bootstrap-server", "localhost:9092", "--topic", "t"];
         let mut client = command(words.map(str::to_owned).into());
-        // Nothing that it wants is carried out, so it never hears of the topic.
+        // Its outputs are not executed, so it never receives the topic's metadata.
         let (now, mut out) = (Clock::default().now(), Outputs::new(0));
         client.handle(now, Input::Start, &StdCodecs, &mut out);
         assert!(client.takes_input());

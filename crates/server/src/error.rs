@@ -97,7 +97,7 @@ pub enum NodeFailure {
     #[error(transparent)]
     Start(OsError),
     /// Polling the sockets failed.
-    #[error("cannot wait for its sockets: {0}")]
+    #[error("cannot poll the node's sockets: {0}")]
     Poll(OsError),
 }
 
@@ -105,7 +105,7 @@ pub enum NodeFailure {
 #[derive(Debug, thiserror::Error)]
 pub enum NodeError {
     /// The cluster has no node of this name.
-    #[error("there is no node {name:?}; there are {}", known.join(", "))]
+    #[error("there is no node {name:?}; the nodes are {}", known.join(", "))]
     Unknown {
         /// The name that was given.
         name: String,
@@ -119,7 +119,7 @@ pub enum NodeError {
     #[error("{0} runs already")]
     AlreadyRunning(String),
     /// A paused node cannot shut down in order.
-    #[error("{0} is paused and hears nothing: resume it first, or kill it")]
+    #[error("{0} is paused and cannot shut down: resume it first, or kill it")]
     Paused(String),
     /// The node to be resumed is not paused.
     #[error("{0} is not paused")]

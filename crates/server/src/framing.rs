@@ -1,13 +1,13 @@
-//! Frames in a stream of bytes: four bytes of size, then so many bytes.
+//! Framing of a byte stream: a four-byte size, then that many bytes.
 
 use bytes::{Buf, Bytes, BytesMut};
 
-/// Room is made for this much of an announced frame at once, and for more only as it comes: an announcement costs its
-/// sender more than it costs us.
+/// Maximum number of bytes reserved ahead for an announced frame, so that a large size prefix alone cannot
+/// cause a large allocation.
 const AHEAD: usize = 64 << 10;
 
-/// Takes the next whole frame out of what was received, without its size. `Err` is an announced size that is negative or
-/// above the limit; nothing behind it can be read.
+/// Takes the next complete frame, without its size, from the received bytes. `Err` holds an announced size
+/// that is negative or above the limit; the rest of the stream is then unreadable.
 pub fn take_frame(received: &mut BytesMut, limit: usize) -> Result<Option<Bytes>, i32> {
     let Some(size) = received.first_chunk::<4>() else { return Ok(None) };
     let announced = i32::from_be_bytes(*size);
@@ -28,7 +28,7 @@ mod tests {
     use super::*;
 
     proptest! {
-        /// However a stream is cut, the same frames come out of it, in their order.
+        /// Frames are returned unchanged and in order, however the stream is split.
         #[test]
         fn frames_do_not_depend_on_how_they_arrive(
             frames in prop::collection::vec(prop::collection::vec(any::<u8>(), 0..40), 0..8),
@@ -55,7 +55,7 @@ mod tests {
             prop_assert!(received.is_empty());
         }
 
-        /// Any bytes at all: no panic, and no more memory than they justify.
+        /// Arbitrary bytes cause no panic and no disproportionate allocation.
         #[test]
         fn garbage_costs_nothing(bytes in prop::collection::vec(any::<u8>(), 0..64)) {
             let mut received = BytesMut::from(&bytes[..]);

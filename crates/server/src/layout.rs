@@ -1,4 +1,4 @@
-//! The directory of a cluster: a directory for each node, named like it. Looking at it changes nothing.
+//! Layout of a cluster's directory: one subdirectory per node, named after it. This module only reads.
 
 use std::fs;
 use std::io::ErrorKind;
@@ -8,17 +8,17 @@ use wire::sorted::SortedMap;
 
 use crate::UpError;
 
-/// The first controller's id: brokers have those below.
+/// Id of the first controller; broker ids are lower.
 const FIRST_CONTROLLER: i32 = 101;
-/// So many brokers, and so many controllers, are an honest wish on one machine.
+/// Maximum number of brokers, and of controllers, on one machine.
 const MOST: u32 = 100;
 
-/// A node that is to run.
+/// A node to be started.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Planned {
     pub id: i32,
     pub broker: bool,
-    /// Its directory has been formatted.
+    /// True if its directory is already formatted.
     pub formatted: bool,
 }
 
@@ -28,7 +28,7 @@ impl Planned {
     }
 }
 
-/// The nodes that are to run, brokers first, and the cluster's id if there is one.
+/// The nodes to be started, brokers first, and the cluster id if one exists.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Layout {
     pub nodes: Vec<Planned>,
@@ -39,14 +39,14 @@ fn name(broker: bool, id: i32) -> String {
     if broker { format!("broker-{id}") } else { format!("controller-{id}") }
 }
 
-/// What lies in the directory of a cluster.
+/// Node directories found in a cluster's directory, with the cluster id of each formatted one.
 #[derive(Default)]
 struct Found {
     brokers: SortedMap<i32, Option<String>>,
     controllers: SortedMap<i32, Option<String>>,
 }
 
-/// What is to run: what was asked for, over what the directory holds.
+/// Plans the nodes to start from the requested counts and the directory's contents.
 pub(crate) fn plan(
     dir: Option<&Path>,
     brokers: Option<u32>,
@@ -118,7 +118,7 @@ fn find(dir: &Path) -> Result<Found, UpError> {
     }
 }
 
-/// The cluster's id in a node's `meta.properties`; `None` if it was never formatted.
+/// Returns the cluster id in a node's `meta.properties`; `None` if the node was never formatted.
 fn cluster_of(node: &Path) -> std::io::Result<Option<String>> {
     match fs::read(node.join("meta.properties")) {
         Ok(bytes) => {

@@ -1,11 +1,13 @@
-//! Highwater's second world: the same nodes and clients as in the simulator, over real sockets, files and clocks.
+//! Runs the simulator's nodes and clients on real sockets, files and clocks.
 //!
-//! - [`Cluster`] runs a whole cluster in this process, and lets its nodes be killed, stopped, paused and started.
-//! - [`control`] lets another process ask for that.
+//! - [`Cluster`] runs a whole cluster in this process, whose nodes can be killed, stopped, paused and
+//!   started.
+//! - [`control`] lets another process request those operations.
 //! - [`single`] runs one node from Kafka's own `server.properties`.
 //! - [`client`] runs a client or a `kafka-*` command.
 //!
-//! Nothing here decides anything of Kafka's behaviour: that is `broker_core` and `client`, which know neither world.
+//! This crate implements none of Kafka's behaviour. That is in `broker_core` and `client`, which are
+//! independent of their environment.
 
 mod board;
 pub mod client;
@@ -36,100 +38,88 @@ pub use clock::Clock;
 pub use cluster::{Cluster, ClusterSpec, GivenNode, NodeStatus};
 pub use error::{DirectoryError, NodeError, NodeFailure, OsError, StorageError, WriteError};
 
-/// Hears what happens in nodes, on their threads: the node's name, and the event.
+/// Callback for node events, called on the node's thread with its name and the event.
 pub type Observer = Arc<dyn Fn(&str, &Event) + Send + Sync>;
 
-/// Why a cluster does not start. Each is one sentence that says what to do.
+/// Reason why a cluster cannot start. Each message is one sentence with the remedy.
 #[derive(Debug, thiserror::Error)]
 pub enum UpError {
-    /// More nodes than a machine should have, or none.
-    #[error("there can be 1 to {most} {what}")]
+    /// The number of nodes is zero or too large.
+    #[error("the number of {what} must be between 1 and {most}")]
     Count {
         /// `brokers` or `controllers`.
         what: &'static str,
-        /// How many there can be.
         most: u32,
     },
-    /// A port that is taken.
-    #[error("port {port} is in use: end what listens there, or choose another first port with --port")]
+    #[error("port {port} is in use: stop the process that listens on it, or choose another first port with --port")]
     PortInUse {
-        /// The port.
         port: u16,
     },
-    /// A port that cannot be had for another reason.
+    /// A port cannot be bound for a reason other than being in use.
     #[error("cannot listen on localhost:{port}: {error}")]
     Port {
-        /// The port.
         port: u16,
-        /// What the operating system says.
         error: io::Error,
     },
-    /// Ports end at 65535.
-    #[error("the last node would have port {last}, and the highest is 65535: choose a lower --port")]
+    /// The last node's port would exceed 65535.
+    #[error("the last node would have port {last}, but the highest port is 65535: choose a lower --port")]
     NoSuchPort {
-        /// The port.
+        /// Port of the last node.
         last: usize,
     },
     /// The directory cannot be read or written.
     #[error("cannot use the directory {}: {error}", dir.display())]
     Dir {
-        /// The directory.
         dir: PathBuf,
-        /// What the operating system says.
         error: io::Error,
     },
-    /// The directory's name is not text.
+    /// The directory's name is not UTF-8.
     #[error("cannot use the directory {}: its name is not UTF-8", .0.display())]
     NoText(PathBuf),
-    /// The directory holds something else.
-    #[error("{} holds no cluster but other files, such as {file}: choose an empty or a new directory", dir.display())]
+    /// The directory contains other files and no cluster.
+    #[error("{} holds no cluster but contains other files, such as {file}: choose an empty or new directory", dir.display())]
     NoCluster {
-        /// The directory.
         dir: PathBuf,
-        /// A file in it.
+        /// One of those files.
         file: String,
     },
-    /// The directories of nodes come from different clusters.
+    /// The node directories belong to different clusters.
     #[error(
-        "{} is of cluster {}, but {} is of cluster {}: a directory holds one cluster",
+        "{} belongs to cluster {}, but {} belongs to cluster {}: use one directory per cluster",
         nodes[0].display(), ids[0], nodes[1].display(), ids[1]
     )]
     TwoClusters {
-        /// Two nodes' directories.
+        /// Directories of two such nodes.
         nodes: [PathBuf; 2],
-        /// Their clusters.
+        /// Their cluster ids.
         ids: [String; 2],
     },
-    /// The cluster in the directory has another size.
-    #[error("the cluster in {} has {there} {what}, not {asked}: leave --{what} out to start it as it is", dir.display())]
+    /// The cluster in the directory has a different size than requested.
+    #[error("the cluster in {} has {there} {what}, not {asked}: omit --{what} to start it unchanged", dir.display())]
     OtherSize {
-        /// The directory.
         dir: PathBuf,
         /// `brokers` or `controllers`.
         what: &'static str,
-        /// As asked for.
         asked: u32,
-        /// As it is.
         there: u32,
     },
-    /// Another process runs the cluster.
-    #[error("the cluster in {} runs already, in another process", .0.display())]
+    /// Another process is running the cluster.
+    #[error("the cluster in {} is already running in another process", .0.display())]
     InUse(PathBuf),
-    /// A setting that cannot be chosen.
-    #[error("{0} cannot be set: each node of this cluster has its own")]
+    /// A setting that the cluster manages itself.
+    #[error("{0} cannot be set: it is set separately for each node of this cluster")]
     Decided(&'static str),
-    /// A setting that Kafka would refuse.
+    /// A setting that Kafka would reject.
     #[error(transparent)]
     Config(#[from] ConfigError),
     /// The new directories could not be written.
     #[error("cannot format {}: {error}", dir.display())]
     Format {
-        /// The directory.
         dir: PathBuf,
         /// The cause.
         error: StorageError,
     },
-    /// The operating system gives no thread.
+    /// A node's thread could not be spawned.
     #[error("cannot start a node: {0}")]
     Thread(io::Error),
 }
@@ -143,9 +133,9 @@ impl UpError {
     }
 }
 
-/// A seed from the operating system: one for each life of a node or client.
+/// Returns a seed from the operating system, for one incarnation of a node or client.
 fn seed() -> [u8; 32] {
     let mut seed = [0; 32];
-    getrandom::fill(&mut seed).expect("the operating system has random numbers");
+    getrandom::fill(&mut seed).expect("the operating system provides random numbers");
     seed
 }

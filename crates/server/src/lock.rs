@@ -1,4 +1,4 @@
-//! Who uses a directory: nobody else may.
+//! Exclusive locks on log directories and cluster directories.
 
 use std::fs::{self, File, OpenOptions};
 use std::path::{Component, Path, PathBuf};
@@ -8,14 +8,14 @@ use rustix::fs::{FlockOperation, fcntl_lock, flock};
 
 use crate::DirectoryError;
 
-/// Kafka's name of the file.
+/// Name of the lock file, as in Kafka.
 pub(crate) const NAME: &str = ".lock";
 
 /// The maximum number of symbolic links in one path, as on Linux.
 const MAX_LINKS: u32 = 40;
 
-/// Refuses two names of one directory, as `LogManager.createAndValidateLogDirs` does. The locks cannot: they belong to
-/// the process.
+/// Rejects two paths to the same directory, like `LogManager.createAndValidateLogDirs`. The locks cannot
+/// detect this, because they are held per process.
 pub(crate) fn check_distinct(root: &Path, config: &NodeConfig) -> Result<(), DirectoryError> {
     let mut seen: Vec<(PathBuf, PathBuf)> = Vec::new();
     for dir in directories(root, config) {
@@ -54,12 +54,12 @@ fn directories(root: &Path, config: &NodeConfig) -> impl Iterator<Item = PathBuf
     config.log_dirs.iter().chain(metadata).map(move |dir| root.join(dir))
 }
 
-/// Takes the log directories of a node as Apache Kafka does, so that neither it nor another process of ours uses them
-/// meanwhile. They are free again when the files are closed.
+/// Locks a node's log directories as Apache Kafka does, which keeps out both Kafka and other Highwater
+/// processes. Closing the files releases the locks.
 pub(crate) fn log_dirs(root: &Path, config: &NodeConfig) -> Result<Vec<File>, DirectoryError> {
     let mut locks = Vec::new();
     for dir in directories(root, config) {
-        // A directory that cannot be written to is offline; the node finds that out itself.
+        // An unwritable directory is offline, which the node detects itself.
         let Ok(file) = open(&dir) else { continue };
         if fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive).is_err() {
             return Err(DirectoryError::Locked(dir));
@@ -69,7 +69,7 @@ pub(crate) fn log_dirs(root: &Path, config: &NodeConfig) -> Result<Vec<File>, Di
     Ok(locks)
 }
 
-/// Takes the directory of a whole cluster. `None`: somebody has it.
+/// Locks the directory of a whole cluster. Returns `None` if it is already locked.
 pub(crate) fn cluster_dir(dir: &Path) -> std::io::Result<Option<File>> {
     let file = open(dir)?;
     Ok(flock(&file, FlockOperation::NonBlockingLockExclusive).is_ok().then_some(file))

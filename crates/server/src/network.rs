@@ -1,8 +1,8 @@
-//! The network between the nodes of one cluster: where each of them listens, and what is broken between them.
+//! The network between the nodes of one cluster: their addresses, and the faults of their links.
 //!
-//! A connection is broken by the side that has made it. That side holds back what goes over it in either direction, and
-//! lets it go on in its order when the link is whole again, as TCP does. So no proxy stands between the nodes: a link that
-//! is whole costs nothing but a look at a flag.
+//! Faults are applied by the side that opened a connection. It holds back traffic in both directions and
+//! releases it in order once the link is healed, as TCP would. No proxy is needed, and a healthy link costs
+//! only a flag check.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -17,12 +17,12 @@ use wire::sorted::{SortedMap, SortedSet};
 
 use crate::net::News;
 
-/// What is wrong with a link, in one direction.
+/// Fault of a link in one direction.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Fault {
     /// Nothing arrives.
     pub cut: bool,
-    /// Everything arrives so much later.
+    /// Additional latency.
     pub delay: Duration,
 }
 
@@ -35,7 +35,7 @@ impl fmt::Display for Fault {
     }
 }
 
-/// Where somebody listens.
+/// Name and real address of a listening node.
 #[derive(Clone, Debug)]
 struct Place {
     name: Arc<str>,
@@ -44,45 +44,45 @@ struct Place {
 
 type Faults = SortedMap<(String, String), Fault>;
 
-/// The network of a cluster, shared by all who are on it.
+/// The network of a cluster, shared by its nodes and clients.
 #[derive(Debug, Default)]
 pub struct Network {
     places: SortedMap<Endpoint, Place>,
-    /// Nobody can connect to anything but those places.
+    /// True if only the endpoints in `listeners` can be reached.
     closed: bool,
-    /// By sender and receiver.
+    /// Keyed by sender and receiver.
     faults: Mutex<Faults>,
     is_broken: AtomicBool,
-    /// Of those who may hold something back.
+    /// Wakers of the processes that may be holding back traffic.
     wakers: Mutex<Vec<Weak<Waker>>>,
 }
 
 impl Network {
-    /// The network in which these nodes listen: the endpoint by which others know each, its name, and where it really is.
+    /// Creates a network from the advertised endpoint, node name and real address of each listener.
     pub fn new(places: impl IntoIterator<Item = (Endpoint, Arc<str>, SocketAddr)>) -> Network {
         let place = |(endpoint, name, at)| (endpoint, Place { name, at });
         Network { places: places.into_iter().map(place).collect(), ..Network::default() }
     }
 
-    /// The same for nodes that have names of their own: there is no way from it to anything else, whatever it is called.
+    /// Like [`Network::new`], for nodes with virtual host names: no other endpoint can be reached.
     pub fn closed(places: impl IntoIterator<Item = (Endpoint, Arc<str>, SocketAddr)>) -> Network {
         Network { closed: true, ..Network::new(places) }
     }
 
-    /// The same network without the ways to some of its nodes.
+    /// Returns a copy of the network in which the named nodes are not registered.
     pub fn without(&self, names: &[&str]) -> Network {
         let left = self.places.iter().filter(|(_, place)| !names.contains(&&*place.name));
         let places = left.map(|(endpoint, place)| (endpoint.clone(), place.clone())).collect();
         Network { places, closed: self.closed, ..Network::default() }
     }
 
-    /// Whether a host can be found by its name.
+    /// Returns true if a host name resolves in this network.
     pub fn resolves(&self, host: &str) -> bool {
         let known = || host == "localhost" || self.places.keys().any(|endpoint| *endpoint.host == *host);
         if self.closed { known() } else { crate::net::resolves(host) }
     }
 
-    /// Breaks links from each of the first to each of the second, or makes them whole.
+    /// Changes the fault of the links from each node in `from` to each node in `to`.
     pub fn set<'a>(&self, from: &[&'a str], to: &[&'a str], change: impl Fn(&mut Fault)) {
         let mut faults = lock(&self.faults);
         for (from, to) in from.iter().flat_map(|from| to.iter().map(move |to| (*from, *to))) {
@@ -93,7 +93,7 @@ impl Network {
         self.settle(faults);
     }
 
-    /// Changes all links that are broken.
+    /// Changes the fault of every faulty link.
     pub fn set_all(&self, change: impl Fn(&mut Fault)) {
         let mut faults = lock(&self.faults);
         faults.values_mut().for_each(change);
@@ -104,13 +104,13 @@ impl Network {
         faults.retain(|_, fault| *fault != Fault::default());
         self.is_broken.store(!faults.is_empty(), Ordering::Relaxed);
         drop(faults);
-        // What was held back may go on now.
+        // Held traffic may be released now.
         for waker in lock(&self.wakers).iter().filter_map(Weak::upgrade) {
             waker.wake().ok();
         }
     }
 
-    /// What is broken, by sender and receiver.
+    /// Returns the faulty links, by sender and receiver.
     pub fn faults(&self) -> Vec<((String, String), Fault)> {
         lock(&self.faults).iter().map(|(link, fault)| (link.clone(), *fault)).collect()
     }
@@ -127,18 +127,18 @@ impl Network {
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // Nothing can panic in between that leaves it half written.
+    // No code under this lock can panic halfway through an update, so poisoning is ignored.
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// What may be held back.
+/// Traffic that a fault can hold back.
 #[derive(Debug)]
 pub(crate) enum Passing {
-    /// The making of a connection, to where it really goes.
+    /// A connection attempt, with the real destination.
     Connect(Endpoint),
-    /// What this side sends.
+    /// An outgoing frame.
     Sent(Rope),
-    /// What it hears.
+    /// An incoming event.
     Heard(News),
 }
 
@@ -151,19 +151,19 @@ impl Passing {
 #[derive(Debug)]
 struct Held {
     conn: ConnId,
-    /// When it was to arrive if nothing were cut.
+    /// Delivery time, unless the link is cut.
     due: Instant,
     what: Passing,
 }
 
-/// One process's connections to nodes of its network.
+/// One process's connections to the nodes of its network.
 #[derive(Debug)]
 pub(crate) struct Wires {
     network: Arc<Network>,
     name: Arc<str>,
-    /// Whom the connections lead to that it has made.
+    /// Destination node of each outbound connection.
     peers: SortedMap<ConnId, Arc<str>>,
-    /// In the order in which it came.
+    /// In arrival order.
     held: Vec<Held>,
 }
 
@@ -173,7 +173,7 @@ impl Wires {
         Wires { network, name, peers: SortedMap::new(), held: Vec::new() }
     }
 
-    /// Where a connection is to go now. `Ok(None)`: nowhere yet.
+    /// Returns the real endpoint to connect to, or `Ok(None)` if the attempt is held back.
     pub(crate) fn connect(
         &mut self,
         now: Instant,
@@ -183,7 +183,7 @@ impl Wires {
         let Some(place) = self.network.places.get(&to) else {
             return match self.network.closed {
                 false => Ok(Some(to)),
-                // A host that is there, and nobody listens.
+                // The host exists, but nothing listens on this port.
                 true if self.network.resolves(&to.host) => Err(ConnError::Refused),
                 true => Err(ConnError::UnknownHost),
             };
@@ -196,7 +196,7 @@ impl Wires {
         })
     }
 
-    /// Something goes over a connection, or comes. It is given back unless it has to wait.
+    /// Passes traffic over a connection. Returns it unless a fault holds it back.
     pub(crate) fn pass(&mut self, now: Instant, conn: ConnId, what: Passing) -> Option<Passing> {
         if self.held.is_empty() && !self.network.is_broken.load(Ordering::Relaxed) {
             return Some(what);
@@ -216,27 +216,27 @@ impl Wires {
     fn fault(&self, peer: &str, what: &Passing) -> Fault {
         let (there, back) = (self.network.fault(&self.name, peer), self.network.fault(peer, &self.name));
         match what {
-            // It needs an answer.
+            // A handshake needs both directions.
             Passing::Connect(_) => Fault { cut: there.cut || back.cut, delay: there.delay + back.delay },
             Passing::Sent(_) => there,
             Passing::Heard(_) => back,
         }
     }
 
-    /// This side gives a connection up.
+    /// Discards the state of a connection that this side has closed.
     pub(crate) fn close(&mut self, conn: ConnId) {
         self.peers.remove(&conn);
         self.held.retain(|held| held.conn != conn);
     }
 
-    /// The next of what was held back that may go on now.
+    /// Takes the next held item that can be delivered now.
     pub(crate) fn next(&mut self, now: Instant) -> Option<(ConnId, Passing)> {
         let at = self.first(|held| held.due <= now)?;
         let held = self.held.remove(at);
         Some((held.conn, held.what))
     }
 
-    /// When there will be something, if nothing changes before.
+    /// Returns the time at which the next held item is due, assuming that the faults do not change.
     pub(crate) fn deadline(&self) -> Option<Instant> {
         if self.held.is_empty() {
             return None;
@@ -249,7 +249,8 @@ impl Wires {
         earliest
     }
 
-    /// The first that is wanted among those that are not cut off, and behind nothing of their connection.
+    /// Returns the index of the first held item that satisfies `predicate`, is not cut off, and is first in
+    /// its connection and direction.
     fn first(&self, mut wanted: impl FnMut(&Held) -> bool) -> Option<usize> {
         let mut behind = SortedSet::new();
         self.held.iter().position(|held| {

@@ -1,4 +1,4 @@
-//! One Kafka node on a thread of its own: the loop of `broker_core::io` with real sockets, files and clocks.
+//! Runs one Kafka node on its own thread: the loop of `broker_core::io` with real sockets, files and clocks.
 
 use std::fs::File;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -23,17 +23,18 @@ use crate::network::Network;
 use crate::wired::Wired;
 use crate::{NodeFailure, Observer, lock, seed};
 
-/// So many inputs are taken before timers and syncs are looked at again.
+/// Maximum number of socket events handled before timers and syncs are checked again.
 const ROUND: usize = 256;
 
-/// A consumer gets so many bytes of messages at once, or one batch, however many it asks for: they are read into memory,
-/// nobody else is served meanwhile, and consumers that do not take their answers make them wait there.
+/// Maximum number of record bytes in a response to a consumer (but at least one batch), regardless of what it
+/// requests. The records are read into memory, which blocks the node, and stay there until the consumer reads
+/// them.
 const ANSWER: i32 = 4 << 20;
 
-/// What a node is asked for from outside.
+/// A command from another thread to a node.
 #[derive(Clone, Debug)]
 pub(crate) enum Command {
-    /// What it counts and measures.
+    /// Requests the node's metrics.
     Measure(Sender<Vec<Sample>>),
     /// SIGTERM.
     Stop,
@@ -45,29 +46,27 @@ pub(crate) enum Command {
     Resume,
 }
 
-/// What a node is started with.
+/// Parameters for starting a node.
 pub(crate) struct Start {
-    /// Its place on the board.
+    /// Index of this node in the status table.
     pub at: usize,
     pub name: Arc<str>,
     pub config: NodeConfig,
-    /// The directory that its paths are relative to.
+    /// Directory that the node's paths are relative to.
     pub root: PathBuf,
-    /// How long its files are needed.
     pub lasts: Lasts,
-    /// What a loss of power would leave of them.
+    /// Durable length of each file, for simulating a power loss.
     pub medium: Arc<Medium>,
-    /// Its ports, in the order of its listeners.
+    /// Bound ports, in the order of the listeners.
     pub ports: Vec<(Listener, Bound)>,
     pub clock: Clock,
-    /// Where the other nodes are.
+    /// Addresses of the other nodes, and link faults.
     pub network: Arc<Network>,
     pub observer: Option<Observer>,
-    /// Whether it counts what it does.
+    /// Whether the node collects counters.
     pub measured: bool,
 }
 
-/// A node that runs.
 pub(crate) struct Running {
     commands: Sender<Command>,
     waker: Arc<Waker>,
@@ -76,27 +75,27 @@ pub(crate) struct Running {
 
 impl Running {
     pub(crate) fn tell(&self, command: Command) {
-        // A node that has ended by itself needs no telling.
+        // The send fails if the node has already terminated, which is fine.
         if self.commands.send(command).is_ok() {
             self.waker.wake().ok();
         }
     }
 
-    /// Asks what it counts and measures. One that stands still does not answer.
+    /// Requests the node's metrics. A paused node does not respond.
     pub(crate) fn measure(&self) -> Receiver<Vec<Sample>> {
         let (tell, measured) = channel();
         self.tell(Command::Measure(tell));
         measured
     }
 
-    /// Waits until nothing of it runs any more.
+    /// Waits until the node's thread has exited.
     pub(crate) fn join(self) {
-        // The thread catches what the node panics with, and tells it.
+        // The thread catches and reports the node's panics.
         self.thread.join().ok();
     }
 }
 
-/// Starts a node. What becomes of it stands on the board.
+/// Starts a node, which reports its phase in the status table.
 pub(crate) fn start(start: Start, board: Arc<Board>) -> std::io::Result<Running> {
     let net = Wired::new(start.name.clone(), start.network.clone(), start.clock, limits(&start.config))?;
     let waker = net.sockets.waker();
@@ -117,7 +116,7 @@ fn text(panic: &(dyn std::any::Any + Send)) -> String {
         .unwrap_or_else(|| "a panic".to_owned())
 }
 
-/// What `server.properties` says of connections.
+/// Returns the connection limits from `server.properties`.
 fn limits(config: &NodeConfig) -> Limits {
     let number = |name: &str| config.given.get(name).and_then(|text| text.trim().parse().ok());
     let all = Limits::default();
@@ -128,13 +127,13 @@ fn limits(config: &NodeConfig) -> Limits {
     }
 }
 
-/// A node's whole life. Returns how it ended; what it used is free again then.
+/// Runs a node until it terminates, and returns its final phase. All its resources are released by then.
 fn live(start: Start, mut net: Wired, asked: &Receiver<Command>, board: &Board) -> Phase {
     let Start { at, name, mut config, root, lasts, medium, ports, clock, observer, measured, .. } = start;
     config.replica.client_fetch_max_bytes = config.replica.client_fetch_max_bytes.min(ANSWER);
     let waker = net.sockets.waker();
     let wake = Arc::new(move || {
-        // Without it the node would hear of the sync with its next input.
+        // Otherwise the node would notice the completed sync only with its next input.
         waker.wake().ok();
     });
     let failed = |error: std::io::Error| Phase::Failed(NodeFailure::Start(error.into()));
@@ -180,7 +179,7 @@ fn live(start: Start, mut net: Wired, asked: &Receiver<Command>, board: &Board) 
     }
 }
 
-/// Opens a node over its directories, which nobody else may use meanwhile.
+/// Locks a node's directories and opens the node.
 fn open(
     config: NodeConfig,
     root: &Path,
@@ -188,7 +187,7 @@ fn open(
     files: &mut FileDisk,
 ) -> Result<(Node, Vec<File>), NodeFailure> {
     let told = |error: OpenError| error.with_dirs(|dir| disk::at(root, dir).display().to_string());
-    // Nothing is written into directories of another node, not even the lock.
+    // Check first, so that not even a lock file is written into another node's directories.
     lock::check_distinct(root, &config)?;
     Node::check_directories(&config, files).map_err(told)?;
     let locks = lock::log_dirs(root, &config)?;
@@ -202,13 +201,13 @@ fn next_command(asked: &Receiver<Command>) -> Option<Command> {
     match asked.try_recv() {
         Ok(command) => Some(command),
         Err(TryRecvError::Empty) => None,
-        // Nobody is left who could end it.
+        // The handle was dropped, so nothing else could stop the node.
         Err(TryRecvError::Disconnected) => Some(Command::Kill),
     }
 }
 
-/// Waits while a node stands still. What comes back is whether SIGTERM came meanwhile, which a stopped process hears when
-/// it goes on; `None` if it is killed.
+/// Blocks while a node is paused. Returns whether SIGTERM arrived meanwhile, which a stopped process handles
+/// when it resumes; `None` if the node is killed.
 fn paused(asked: &Receiver<Command>) -> Option<bool> {
     let mut stop = false;
     loop {
@@ -243,7 +242,7 @@ struct Life {
 }
 
 impl Life {
-    /// Waits, then takes what has happened.
+    /// Waits for events and handles them.
     fn wait_and_take(&mut self) {
         let longest = self.node.deadline().map(|at| self.clock.until(at));
         if let Err(error) = self.net.wait(longest, &mut || self.out.next_conn()) {
@@ -285,7 +284,7 @@ impl Life {
         self.take(input);
     }
 
-    /// Gives the node one input and carries out what it wants.
+    /// Passes one input to the node and executes its outputs.
     fn take(&mut self, input: Input) {
         if self.ended.is_some() {
             return;
@@ -328,7 +327,7 @@ impl Life {
         self.net.sockets.open_ports(|listener| node.listeners().any(|(open, _)| open == listener));
     }
 
-    /// What it has counted, and what it is like now.
+    /// Returns the node's counters and current gauges.
     fn measure(&self) -> Vec<Sample> {
         let mut samples = metrics::of_node(&self.node);
         samples.extend(self.counters.iter().flat_map(Counters::samples));

@@ -1,4 +1,4 @@
-//! Sockets whose connections go over a network in which links can be broken.
+//! Sockets whose traffic is subject to the link faults of a [`Network`].
 
 use std::collections::VecDeque;
 use std::io;
@@ -12,18 +12,18 @@ use crate::clock::Clock;
 use crate::net::{Limits, News, Sockets};
 use crate::network::{Network, Passing, Wires};
 
-/// The sockets of one node or client, and what is held back on their way.
+/// The sockets of one node or client, with the traffic that faults are holding back.
 pub(crate) struct Wired {
-    /// For all that does not go over a connection.
+    /// For operations that link faults do not affect.
     pub sockets: Sockets,
     wires: Wires,
     clock: Clock,
-    /// Of connections that could not be begun.
+    /// Failures of connection attempts that could not be started.
     news: VecDeque<News>,
 }
 
 impl Wired {
-    /// Those of somebody in a network.
+    /// Creates the sockets of the process `name` in a network.
     pub(crate) fn new(
         name: Arc<str>,
         network: Arc<Network>,
@@ -35,7 +35,7 @@ impl Wired {
         Ok(Wired { sockets, wires, clock, news: VecDeque::new() })
     }
 
-    /// Waits until something happens, or for so long. New connections get their ids from `ids`.
+    /// Waits for socket events or until the timeout. New connections get their ids from `ids`.
     pub(crate) fn wait(
         &mut self,
         longest: Option<Duration>,
@@ -46,7 +46,7 @@ impl Wired {
         self.sockets.wait([longest, now, held].into_iter().flatten().min(), ids)
     }
 
-    /// What happened next. `None`: wait.
+    /// Returns the next event; `None` means that the caller should wait.
     pub(crate) fn next(&mut self) -> Option<News> {
         let now = self.clock.mono();
         while let Some((conn, what)) = self.wires.next(now) {
@@ -74,7 +74,7 @@ impl Wired {
         }
     }
 
-    /// A connection is gone when its end is heard of.
+    /// Forgets a connection once its `Closed` event is delivered.
     fn told(&mut self, news: News) -> News {
         if let News::Closed(conn, _) = &news {
             self.wires.close(*conn);
@@ -82,7 +82,7 @@ impl Wired {
         news
     }
 
-    /// Makes a connection; news of it follow.
+    /// Starts to connect; the result arrives as an event.
     pub(crate) fn connect(&mut self, conn: ConnId, to: Endpoint) {
         match self.wires.connect(self.clock.mono(), conn, to) {
             Ok(Some(at)) => self.sockets.connect(conn, &at),
@@ -91,14 +91,14 @@ impl Wired {
         }
     }
 
-    /// Sends a frame, as soon as the sockets are flushed.
+    /// Queues a frame for the next flush of the sockets.
     pub(crate) fn send(&mut self, conn: ConnId, frame: Rope) {
         if let Some(Passing::Sent(frame)) = self.wires.pass(self.clock.mono(), conn, Passing::Sent(frame)) {
             self.sockets.send(conn, &frame);
         }
     }
 
-    /// Closes a connection after what was sent on it, for a reason in words. There are no more news of it.
+    /// Closes a connection once its queued data is sent. No further events follow.
     pub(crate) fn close(&mut self, conn: ConnId, why: &str) {
         self.wires.close(conn);
         self.sockets.close(conn, why);

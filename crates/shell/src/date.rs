@@ -2,13 +2,13 @@
 
 use std::fmt::Write;
 
-/// A moment of the lab's wall clock, in the letters of `date`.
+/// Formats a wall-clock time in Unix milliseconds with a `date` format string.
 pub fn moment(ms: i64, format: &str) -> String {
     const DAYS: [&str; 7] = ["Thu", "Fri", "Sat", "Sun", "Mon", "Tue", "Wed"];
     const MONTHS: [&str; 12] =
         ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
     let (days, second) = (ms.div_euclid(86_400_000), ms.div_euclid(1_000).rem_euclid(86_400));
-    // Days of the Gregorian calendar, counted in eras of 400 years that begin in March.
+    // Converts days to a Gregorian date, counting in 400-year eras that start in March.
     let shifted = days + 719_468;
     let (era, of_era) = (shifted.div_euclid(146_097), shifted.rem_euclid(146_097));
     let year = (of_era - of_era / 1_460 + of_era / 36_524 - of_era / 146_096) / 365;

@@ -1,13 +1,13 @@
-//! The small file system of the lab host. It begins with the settings files that come with Kafka.
+//! The in-memory file system of the lab host. Initially it holds the properties files that ship with Kafka.
 
 use std::sync::Arc;
 
 use wire::sorted::{SortedMap, SortedSet};
 
-/// Where Kafka is installed, and where a terminal begins.
+/// Kafka's installation directory, and the initial working directory of a terminal.
 pub const HOME: &str = "/opt/kafka";
 
-/// The largest file, and all files together, in bytes.
+/// Size limits for one file and for all files together, in bytes.
 const LARGEST: usize = 4 << 20;
 const ALL: usize = 32 << 20;
 
@@ -43,7 +43,7 @@ impl Default for Files {
     }
 }
 
-/// The absolute path of what somebody in a folder names.
+/// Resolves `path` against `cwd` and normalizes it.
 pub fn absolute(cwd: &str, path: &str) -> String {
     let path = match path.strip_prefix('~') {
         Some(rest) => format!("{HOME}{rest}"),
@@ -62,17 +62,16 @@ pub fn absolute(cwd: &str, path: &str) -> String {
 }
 
 impl Files {
-    /// The text of a file, by its absolute path.
+    /// Returns the contents of the file at an absolute path.
     pub fn text(&self, path: &str) -> Option<&Arc<str>> {
         self.texts.get(path)
     }
 
-    /// Whether there is such a folder.
     pub fn is_folder(&self, path: &str) -> bool {
         self.folders.contains(path)
     }
 
-    /// A folder, with all those that it lies in.
+    /// Creates a directory and its parents.
     pub fn make_folder(&mut self, path: &str) {
         let mut at = String::new();
         for part in path.split('/').filter(|part| !part.is_empty()) {
@@ -81,7 +80,7 @@ impl Files {
         }
     }
 
-    /// Writes a file, or says as a shell does why it cannot be written.
+    /// Writes or appends to a file. The error is the `strerror` text that a shell would print.
     pub fn write(&mut self, path: &str, text: &str, append: bool) -> Result<(), String> {
         let parent = path.rsplit_once('/').map_or("", |(parent, _)| parent);
         if self.is_folder(path) {
@@ -100,7 +99,7 @@ impl Files {
         Ok(())
     }
 
-    /// Takes a file or a folder with all that is in it away; whether there was one.
+    /// Removes a file, or a directory recursively. Returns false if it did not exist.
     pub fn remove(&mut self, path: &str) -> bool {
         let before = (self.texts.len(), self.folders.len());
         let inside = format!("{path}/");
@@ -109,7 +108,7 @@ impl Files {
         before != (self.texts.len(), self.folders.len())
     }
 
-    /// The names in a folder, those of folders with a slash behind them.
+    /// Lists a directory. Subdirectories have a trailing slash.
     pub fn names(&self, folder: &str) -> Vec<String> {
         let inside = if folder == "/" { "/".to_owned() } else { format!("{folder}/") };
         let direct = |path: &String| {
@@ -123,7 +122,8 @@ impl Files {
         names
     }
 
-    /// The paths that a pattern with `*` and `?` in its last part means, as they were asked for.
+    /// Expands `*` and `?` in the last component of `pattern`. The results keep the pattern's directory
+    /// prefix.
     pub fn matching(&self, cwd: &str, pattern: &str) -> Vec<String> {
         let (folder, last) = pattern.rsplit_once('/').map_or(("", pattern), |(folder, last)| (folder, last));
         let names = self
@@ -136,7 +136,7 @@ impl Files {
     }
 }
 
-/// Whether a name has the form of a pattern: the last star is tried again wherever the rest does not fit.
+/// True if `name` matches the glob `pattern`. On a mismatch, backtracks to the last `*`.
 pub fn matches(pattern: &[u8], name: &[u8]) -> bool {
     let (mut p, mut n) = (0, 0);
     let mut star: Option<(usize, usize)> = None;

@@ -1,9 +1,10 @@
-//! Marks a session by an exercise: what of that which the exercise expects was reached, and what was not.
+//! Grades a saved session against an exercise: which of the exercise's goals were reached, and which were
+//! not.
 //!
-//! The goals are the exercise's own expectations, in their order, and what its console consumers must have read. The
-//! session is played again, and each goal is looked at all the time until it holds. It counts only while the same nodes
-//! and producers are down as at that place of the exercise: "it goes on without broker-1" is not reached by starting
-//! broker-1.
+//! The goals are the exercise's expectations, in order, and the output required of its console consumers. The
+//! session is replayed, and the next goal is polled until it holds. A goal counts only while the same nodes
+//! and producers are down as at that point of the exercise, so "writes continue without broker-1" cannot be
+//! reached by starting broker-1.
 
 use std::sync::Arc;
 
@@ -15,57 +16,57 @@ use sim::scenario::{Client, ClientKind, Command, Expect, Pattern, Scenario, Step
 use sim::world::{self, ProcId, ProcState, Runtime, Stage, World};
 use wire::sorted::SortedSet;
 
-/// How often somebody looks whether a goal is reached, in nanoseconds.
+/// Interval at which the next goal is checked, in nanoseconds.
 const GLANCE: u64 = 100_000_000;
 
-/// Something that an exercise wants.
+/// A goal of an exercise.
 #[derive(Clone, Debug)]
 struct Goal {
     text: String,
     note: Option<String>,
     wanted: Wanted,
-    /// What is down at this place of the exercise.
+    /// Nodes and producers that are down at this point of the exercise.
     down: SortedSet<String>,
 }
 
 #[derive(Clone, Debug)]
 enum Wanted {
-    /// That this holds.
+    /// An expectation must hold.
     Holds(Box<Expect>),
-    /// That a consumer has read this.
+    /// A console consumer must have printed the output that this command expects.
     Read(Box<Command>),
 }
 
-/// What became of a goal.
+/// The result for one goal.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Mark {
-    /// In words.
+    /// Description of the goal.
     pub text: String,
-    /// What the exercise says to it.
+    /// The exercise's note on the goal.
     pub note: Option<String>,
-    /// When it was reached, in virtual seconds.
+    /// Time at which the goal was reached, in virtual seconds.
     pub at: Option<f64>,
-    /// What was found instead when somebody looked last.
+    /// The state observed at the last check.
     pub found: String,
 }
 
-/// A session, marked.
+/// The result of grading a session.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Grade {
     /// The goals, in the order of the exercise.
     pub marks: Vec<Mark>,
-    /// Why the session ended badly, if it did: a message was lost, for example.
+    /// Reason why the run failed, if it did; for example, a lost message.
     pub failed: Option<String>,
 }
 
 impl Grade {
-    /// Whether everything was reached.
+    /// True if all goals were reached and the run did not fail.
     pub fn is_solved(&self) -> bool {
         self.failed.is_none() && self.marks.iter().all(|mark| mark.at.is_some())
     }
 }
 
-/// Marks a session: it is played with this seed.
+/// Replays `session` with `seed` and grades it against `exercise`.
 pub fn grade(exercise: &Scenario, session: &Scenario, seed: u64) -> Result<Grade, String> {
     let drawn = |scenario: &Scenario| scenario.drawn(seed).map_err(|problem| problem.to_string());
     let (exercise, mut session) = (drawn(exercise)?, drawn(session)?);
@@ -83,7 +84,7 @@ pub fn grade(exercise: &Scenario, session: &Scenario, seed: u64) -> Result<Grade
     Ok(Grade { marks: examiner.marks, failed })
 }
 
-/// Steps with their repetitions written out.
+/// Returns the steps with all `repeat` steps unrolled.
 fn written_out(steps: &[Step]) -> Result<Vec<Step>, String> {
     let mut all = Vec::new();
     for step in steps {
@@ -95,7 +96,7 @@ fn written_out(steps: &[Step]) -> Result<Vec<Step>, String> {
             }
             Verb::Repeat(_) | Verb::Chaos(_) => {
                 let word = step.verb.word();
-                return Err(format!("line {}: a \"{word}\" like this cannot be marked", step.line));
+                return Err(format!("line {}: this kind of \"{word}\" step cannot be graded", step.line));
             }
             _ => all.push(step.clone()),
         }
@@ -103,13 +104,13 @@ fn written_out(steps: &[Step]) -> Result<Vec<Step>, String> {
     Ok(all)
 }
 
-// --- what an exercise wants
+// --- goals of an exercise
 
 fn is_writer(client: &Client) -> bool {
     matches!(client.kind, ClientKind::Producer { .. } | ClientKind::Transactional { .. })
 }
 
-/// Nodes and producers: what is down among them says at which place of the exercise somebody is.
+/// Returns the nodes and producers. The subset that is down identifies the current phase of the exercise.
 fn actors(scenario: &Scenario) -> Vec<String> {
     let nodes = scenario.cluster.nodes.iter().map(|node| node.name.clone());
     nodes.chain(scenario.clients.iter().filter(|c| is_writer(c)).map(|c| c.name.clone())).collect()
@@ -150,20 +151,21 @@ fn goals(exercise: &Scenario) -> Result<Vec<Goal>, String> {
         goals.push(Goal { text, note: step.note.clone(), wanted, down: down.clone() });
     }
     if goals.is_empty() {
-        return Err("this exercise expects nothing, so there is nothing to mark".to_owned());
+        return Err("this exercise has no expectations, so there is nothing to grade".to_owned());
     }
     Ok(goals)
 }
 
-/// Whether a command shows what only a consumer can know: which messages there are.
+/// True if the command is a console consumer with expected output, the only evidence of which messages are
+/// readable.
 fn reads(command: &Command) -> bool {
     command.words[0] == "kafka-console-consumer"
         && !(command.prints.is_empty() && command.prints_error.is_empty())
 }
 
-// --- what a session has reached
+// --- progress of a session
 
-/// What a consumer has read.
+/// Arguments and output of a console consumer that has exited.
 struct Consumed {
     words: Vec<String>,
     out: String,
@@ -171,16 +173,16 @@ struct Consumed {
     down: SortedSet<String>,
 }
 
-/// Looks at a session while it is played.
+/// Checks the goals while a session is replayed.
 struct Examiner {
     goals: Vec<Goal>,
     marks: Vec<Mark>,
-    /// The first goal that is not reached yet.
+    /// Index of the first goal that has not been reached.
     next: usize,
-    /// Since when it holds, if it must do so for a while.
+    /// Time since which that goal has held, if it must hold for some duration.
     since: Option<u64>,
     consumed: Vec<Consumed>,
-    /// Consumers that run on.
+    /// Console consumers that are still running in the background.
     running: Vec<(ProcId, Vec<String>)>,
 }
 
@@ -212,7 +214,7 @@ impl Examiner {
         ended
     }
 
-    /// A step of the session. One that does not hold does not end the examination.
+    /// Executes a step of the session. A failed expectation does not end the grading.
     async fn play(
         &mut self,
         player: &mut ScenarioRunner,
@@ -244,7 +246,7 @@ impl Examiner {
         Ok(())
     }
 
-    /// Time passes, at most so much, until something holds.
+    /// Advances time by at most `span` nanoseconds, stopping early once the predicate holds.
     fn pass(
         &mut self,
         player: &mut ScenarioRunner,
@@ -262,7 +264,8 @@ impl Examiner {
         Ok(())
     }
 
-    /// What the session itself expects: it waits for that, as it did, and goes on in any case.
+    /// Handles an expectation of the session itself: waits as the session did, then continues whether or not
+    /// it held.
     fn expect(
         &mut self,
         player: &mut ScenarioRunner,
@@ -275,7 +278,7 @@ impl Examiner {
         self.pass(player, stage, expect.holds_for.map_or(0, |span| span.0), |_, _| false)
     }
 
-    /// Looks at the next goals. At the end the clients have stopped, and everything was read.
+    /// Checks the next goals. With `at_end`, the clients have stopped and the final read is complete.
     fn look(&mut self, player: &ScenarioRunner, world: &World, at_end: bool) {
         self.collect(player, world);
         let (now, present) = (world.now().0, down(player, world));
@@ -292,7 +295,7 @@ impl Examiner {
             let mark = &mut self.marks[self.next];
             match found {
                 Ok(_) if span > 0 && (at_end || now - *self.since.get_or_insert(now) < span) => {
-                    "it did not last long enough".clone_into(&mut mark.found);
+                    "it did not hold for long enough".clone_into(&mut mark.found);
                     return;
                 }
                 Ok(found) => {
@@ -310,7 +313,7 @@ impl Examiner {
         }
     }
 
-    /// Consumers that have ended since have said what they read.
+    /// Collects the output of the background consumers that have exited.
     fn collect(&mut self, player: &ScenarioRunner, world: &World) {
         let ended = |proc: &ProcId| matches!(world.state(*proc), ProcState::Down | ProcState::Halted);
         let (done, running) = self.running.drain(..).partition(|(proc, _)| ended(proc));
@@ -322,7 +325,8 @@ impl Examiner {
         }
     }
 
-    /// Whether a consumer of the same topic, that asked the same brokers, has read what it must have read.
+    /// Checks that a consumer with the same topic, partition and bootstrap servers printed the required
+    /// output.
     fn was_read(&self, wanted: &Command, at: &SortedSet<String>) -> Result<String, String> {
         let same = |words: &[String]| {
             ["--topic", "--bootstrap-server", "--partition"]
@@ -336,8 +340,8 @@ impl Examiner {
         let none = alike.peek().is_none();
         match alike.find(fits) {
             Some(_) => Ok("read".to_owned()),
-            None if none => Err("no consumer like this has run to its end".to_owned()),
-            None => Err("such a consumer has run, and printed something else".to_owned()),
+            None if none => Err("no matching consumer has run to completion".to_owned()),
+            None => Err("a matching consumer ran but printed different output".to_owned()),
         }
     }
 }
@@ -351,7 +355,7 @@ fn in_order(patterns: &[Pattern], text: &str) -> bool {
     patterns.iter().all(|pattern| pattern.find(text, from).inspect(|end| from = *end).is_some())
 }
 
-/// Nodes and producers that do not run now.
+/// Returns the nodes and producers that are currently down.
 fn down(player: &ScenarioRunner, world: &World) -> SortedSet<String> {
     let is_down = |name: &String| {
         let processes = player.resolve(world, &Who::Name(name.clone())).unwrap_or_default();
@@ -367,7 +371,7 @@ fn other_place(wanted: &SortedSet<String>, present: &SortedSet<String>) -> Strin
     let list = |names: Vec<&String>| names.into_iter().cloned().collect::<Vec<_>>().join(", ");
     let (missing, more) = (wanted.difference(present).collect(), present.difference(wanted).collect());
     match (list(missing), list(more)) {
-        (missing, more) if missing.is_empty() => format!("this is about a time when {more} is up"),
-        (missing, _) => format!("this is about a time when {missing} is down"),
+        (missing, more) if missing.is_empty() => format!("this goal must be reached while {more} is up"),
+        (missing, _) => format!("this goal must be reached while {missing} is down"),
     }
 }

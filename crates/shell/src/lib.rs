@@ -1,14 +1,16 @@
-//! A prompt on the lab host of a simulated cluster, on which lab sheets can be typed as they stand.
+//! An interactive shell on the lab host of a simulated cluster, which runs the commands of Kafka lab sheets
+//! unchanged.
 //!
-//! [`Shell`] takes lines and gives back what a terminal would show. It does no IO and knows no terminal, so a command
-//! line and a web page can both drive it:
+//! [`Shell`] takes lines and returns what a terminal would show. It does no IO and does not depend on a
+//! terminal, so both the command line and the web page can drive it:
 //!
-//! 1. Show [`Shell::prompt`], read a line (or several at once, if somebody pastes).
-//! 2. [`Shell::line`]; ^C is [`Shell::interrupt`], ^D is [`Shell::end_of_input`].
-//! 3. Show the [`Reply`], write its files, open its editor.
-//! 4. Go to 1, until the reply says that the shell was left.
+//! 1. Show [`Shell::prompt`] and read a line, or several if the user pastes them.
+//! 2. Call [`Shell::line`], or [`Shell::interrupt`] for ^C and [`Shell::end_of_input`] for ^D.
+//! 3. Show the [`Reply`], write its files, and open an editor if it requests one.
+//! 4. Repeat until the reply says that the shell has exited.
 //!
-//! Time is virtual: a command takes what it takes in the cluster, and between two lines nothing happens.
+//! Time is virtual: a command takes as long as it would in the cluster, and by default no time passes between
+//! lines.
 //!
 //! Each module depends only on those below it in this list:
 //!
@@ -35,19 +37,19 @@ pub use cluster::alias::Alias;
 pub use grade::{Grade, grade};
 pub use session::{Reply, Shell};
 
-/// The longest virtual time of a session.
+/// Maximum virtual duration of a session.
 pub(crate) const LIMIT: &str = "2000h";
 
-/// What `help` prints.
+/// Output of the `help` command.
 pub const HELP: &str = "\
-This is the lab host of a simulated Kafka cluster. Type the commands of your lab sheet as they stand:
+This is the lab host of a simulated Kafka cluster. Type the commands of your lab sheet unchanged:
 kafka-topics, kafka-console-producer and the other tools, docker and docker compose, pipes and loops.
 
   status        nodes, leaders, replicas, groups       why          what led to the last change of a leader or ISR
-  wait 10s      let time pass                          pace 1x      let time run like a clock; `pace off`
-  back          take the last command back             back 10s     ten seconds; `back to 3` before command 3
-  history       what was typed, with its numbers       rate 800     messages per second, and when there were fewer
-  tab NAME      another terminal, or back to one       save FILE    write the session as a scenario for `highwater run`
-  ^C            end what runs in front                 edit FILE    change a file of the lab host
-  exit          leave
+  wait 10s      advance time                           pace 1x      advance time in real time; `pace off` stops it
+  back          undo the last command                  back 10s     undo ten seconds; `back to 3` undoes from command 3
+  history       list the commands with their numbers   rate 800     chart messages per second, and dips below 800
+  tab NAME      open or switch to a terminal           save FILE    write the session as a scenario for `highwater run`
+  ^C            end the foreground command             edit FILE    edit a file on the lab host
+  exit          leave the shell
 ";

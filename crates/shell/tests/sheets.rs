@@ -1,13 +1,13 @@
-//! Lab sheets, typed as they stand: what each command must print is written below it.
+//! Runs lab sheets unchanged. The expected output of each command is written below it.
 //!
-//! `= ` a whole line of output, in this order; `~ ` the same in any order; `! ` a text that must not be there. `…` stands
-//! for anything, `⇥` for a TAB. All other lines are typed.
+//! `= ` marks a whole line of output, in order; `~ ` a line in any order; `! ` text that must not appear. `…`
+//! matches anything and `⇥` is a tab. All other lines are typed.
 
 use std::path::Path;
 
 use shell::{Alias, Shell};
 
-/// Whether a line has the form of a pattern in which `…` stands for anything.
+/// True if `line` matches a pattern in which `…` is a wildcard.
 fn fits(pattern: &str, line: &str) -> bool {
     let parts: Vec<&str> = pattern.split('…').collect();
     let [first, middle @ .., last] = parts.as_slice() else { return pattern == line };
@@ -19,7 +19,7 @@ fn fits(pattern: &str, line: &str) -> bool {
     rest.ends_with(last)
 }
 
-/// Types a sheet; returns the shell as it was at its end.
+/// Types a lab sheet and returns the shell in its final state.
 fn types(name: &str) -> Shell {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/sheets/{name}.txt"));
     let sheet = std::fs::read_to_string(&path).unwrap_or_else(|e| panic!("{}: {e}", path.display()));
@@ -126,7 +126,7 @@ fn a_rate_over_time() {
     types("rates");
 }
 
-/// What a session says that it saves, and what a run of the file gives.
+/// Returns the digest that `save` reports and the digest of a run of the saved file.
 fn digests(shell: &mut Shell) -> (String, String) {
     let reply = shell.line("save lab.json");
     let told = reply.text.trim().rsplit(' ').next().unwrap_or_default().to_owned();
@@ -186,7 +186,7 @@ fn a_session_goes_back_to_a_command_by_its_number() {
     assert_eq!(shell.prompt(), "$ ");
 }
 
-/// A long wait has stops, so that nobody waits for it again who goes back a little.
+/// A long wait stores snapshots, so going back a little does not repeat all of it.
 #[test]
 fn the_way_back_into_a_long_wait_is_short() {
     let mut shell = Shell::new(None, 7);
@@ -258,7 +258,7 @@ fn a_file_says_who_the_nodes_are() {
     }
     let refused = shell.line("kafka-topics --bootstrap-server localhost:9092 --list").text;
     assert!(
-        refused.contains("nobody listens at localhost:9092; the brokers are at localhost:29092"),
+        refused.contains("nothing is listening at localhost:9092; the brokers are at localhost:29092"),
         "{refused}"
     );
 }

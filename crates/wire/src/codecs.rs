@@ -1,6 +1,7 @@
-//! The port through which CRC-32C and compression come in.
+//! The trait through which CRC-32C and compression are provided.
 //!
-//! The fast implementations need std; the crate `codecs` has them, for the simulated world and for the real one.
+//! The fast implementations need `std`, so they are in the `codecs` crate, which both simulated and real
+//! nodes use.
 
 use alloc::vec::Vec;
 
@@ -8,21 +9,18 @@ use alloc::vec::Vec;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 #[repr(u8)]
 pub enum Compression {
-    /// Not compressed.
     #[default]
     None = 0,
-    /// gzip.
     Gzip = 1,
     /// snappy with xerial framing.
     Snappy = 2,
     /// The LZ4 frame format.
     Lz4 = 3,
-    /// Zstandard.
     Zstd = 4,
 }
 
 impl Compression {
-    /// The codec of the low three bits of a batch's attributes, if Kafka knows it.
+    /// Returns the codec for the low three bits of a batch's attributes, if it is a known one.
     pub fn from_id(id: u8) -> Option<Compression> {
         Some(match id {
             0 => Compression::None,
@@ -45,7 +43,7 @@ impl Compression {
         }
     }
 
-    /// The codec of a `compression.type`.
+    /// Parses a value of `compression.type`.
     pub fn from_name(name: &str) -> Option<Compression> {
         [Compression::None, Compression::Gzip, Compression::Snappy, Compression::Lz4, Compression::Zstd]
             .into_iter()
@@ -53,26 +51,25 @@ impl Compression {
     }
 }
 
-/// Why bytes could not be compressed or decompressed.
+/// A compression or decompression error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CodecError {
-    /// The bytes are not what the codec writes.
+    /// The input is not valid for the codec.
     #[error("the compressed bytes are damaged")]
     Damaged,
-    /// The result would exceed the bound that the caller gave.
+    /// The output would exceed the caller's limit.
     #[error("the decompressed bytes exceed the limit of {limit} bytes")]
     TooLarge {
-        /// The bound, in bytes.
         limit: usize,
     },
-    /// This build leaves the codec out.
+    /// The codec's feature is disabled in this build.
     #[error("this build does not have the codec {}", .0.name())]
     Absent(Compression),
 }
 
-/// CRC-32C and compression: implemented once, by the crate `codecs`, for both worlds.
+/// CRC-32C and compression. The `codecs` crate implements this for both simulated and real nodes.
 pub trait Codecs: Send + Sync {
-    /// CRC-32C (Castagnoli) of `bytes`, continuing from `crc` (0 to begin).
+    /// Returns the CRC-32C (Castagnoli) of `bytes`, continuing from `crc` (initially 0).
     fn crc32c(&self, crc: u32, bytes: &[u8]) -> u32;
 
     /// Compresses `bytes`, at the codec's default level if `level` is absent.

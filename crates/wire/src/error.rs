@@ -1,21 +1,21 @@
-//! Kafka's error codes (`Errors.java`): one table with their names, texts, Java exceptions and what a client may do.
+//! Kafka's error codes (`Errors.java`), with their names, messages, Java exceptions and retry behaviour.
 
 use core::fmt;
 
-/// An error code, as it stands in responses.
+/// An error code as it appears in responses.
 ///
-/// A code that the table lacks is kept as it is and otherwise treated as [`ErrorCode::UNKNOWN_SERVER_ERROR`].
+/// A code missing from the table is preserved, but otherwise treated as [`ErrorCode::UNKNOWN_SERVER_ERROR`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct ErrorCode(pub i16);
 
-/// What a client may do about an error.
+/// The way a client may recover from an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Remedy {
-    /// Nothing: the exception is not a `RetriableException`.
+    /// No retry: the exception is not a `RetriableException`.
     Final,
-    /// Try again: the exception is a `RetriableException`.
+    /// Retry: the exception is a `RetriableException`.
     Retry,
-    /// Refresh the metadata and try again: the exception is an `InvalidMetadataException`.
+    /// Refresh the metadata and retry: the exception is an `InvalidMetadataException`.
     Refresh,
 }
 
@@ -29,17 +29,15 @@ struct Row {
 
 impl ErrorCode {
     fn row(self) -> &'static Row {
-        // The table begins at -1 and has no gaps.
+        // The table starts at -1 and has no gaps.
         let index = usize::try_from(self.0.saturating_add(1)).unwrap_or(0);
         TABLE.get(index).filter(|row| row.code == self.0).unwrap_or(&TABLE[0])
     }
 
-    /// Whether it says that nothing went wrong.
     pub fn is_none(self) -> bool {
         self == ErrorCode::NONE
     }
 
-    /// Whether it says that something went wrong.
     pub fn is_error(self) -> bool {
         self != ErrorCode::NONE
     }
@@ -49,17 +47,17 @@ impl ErrorCode {
         self.row().name
     }
 
-    /// Kafka's text, which stands for a message when a response has none. Empty for [`ErrorCode::NONE`].
+    /// Kafka's default message, used when a response has none. Empty for [`ErrorCode::NONE`].
     pub fn message(self) -> &'static str {
         if self.is_none() { "" } else { self.row().message }
     }
 
-    /// Whether Java clients try again.
+    /// True if Java clients retry.
     pub fn retriable(self) -> bool {
         self.row().remedy != Remedy::Final
     }
 
-    /// Whether Java clients refresh their metadata before they try again.
+    /// True if Java clients refresh their metadata before they retry.
     pub fn refreshes_metadata(self) -> bool {
         self.row().remedy == Remedy::Refresh
     }
@@ -100,7 +98,8 @@ impl fmt::Debug for ErrorCode {
     }
 }
 
-/// The table: name, code, remedy, exception (within `org.apache.kafka.common`) and text.
+/// Defines the constants and the table from rows of name, code, remedy, exception (relative to
+/// `org.apache.kafka.common`) and message.
 macro_rules! errors {
     ($($name:ident = $code:literal, $remedy:ident, $exception:literal, $message:literal;)*) => {
         impl ErrorCode {

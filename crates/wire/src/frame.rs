@@ -1,6 +1,6 @@
-//! Frames: a size, a header and a message.
+//! Frames: a size prefix, a header and a message.
 //!
-//! Encoding includes the four bytes of the size. Decoding works on frames from which a driver has taken them off.
+//! Encoding writes the 4-byte size prefix. Decoding expects that the driver has already removed it.
 
 use alloc::borrow::Cow;
 
@@ -9,36 +9,34 @@ use crate::codec::{DecodeError, EncodeError, Message, Reader, Request, Writer};
 use crate::messages::{AnyRequest, AnyResponse};
 use crate::rope::Rope;
 
-/// Room for the small messages, which are most.
+/// Initial buffer size, enough for most messages.
 const FIRST_CAPACITY: usize = 240;
 
 /// The header of a request (versions 1 and 2).
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct RequestHeader<'a> {
-    /// The key of the API. It may be one that nobody knows: see [`RequestHeader::key`].
+    /// The raw API key, which may be unknown: see [`RequestHeader::key`].
     pub api_key: i16,
-    /// The version of the request.
     pub api_version: i16,
-    /// What the response will repeat.
     pub correlation_id: i32,
-    /// Who asks.
     pub client_id: Option<Cow<'a, str>>,
 }
 
 impl<'a> RequestHeader<'a> {
-    /// The key of the API, if it is one of Kafka's.
+    /// Returns the API key if it is a known one.
     pub fn key(&self) -> Option<ApiKey> {
         ApiKey::from_i16(self.api_key)
     }
 
-    /// Decodes the header and leaves the reader at the request. The header of an unknown API is read as if it were
-    /// not flexible; that of an unsupported version as the latest one, as Kafka does, so that it can be answered.
+    /// Decodes the header and leaves the reader at the request body. As in Kafka, the header of an unknown
+    /// API is read as non-flexible and that of an unsupported version as the latest, so that the broker can
+    /// still respond.
     pub fn decode(r: &mut Reader<'a>) -> Result<RequestHeader<'a>, DecodeError> {
         r.begin("RequestHeader");
         let api_key = r.i16()?;
         let api_version = r.i16()?;
         let correlation_id = r.i32()?;
-        // Never compact: a broker must be able to read it whatever the version.
+        // Never compact: a broker must be able to read the client id of any version.
         let client_id = r.string_opt(false)?;
         if ApiKey::from_i16(api_key).is_some_and(|key| key.is_flexible(api_version)) {
             r.skip_tags()?;
@@ -50,7 +48,6 @@ impl<'a> RequestHeader<'a> {
 /// The header of a response (versions 0 and 1).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct ResponseHeader {
-    /// That of the request.
     pub correlation_id: i32,
 }
 
@@ -90,7 +87,7 @@ fn begin_response(key: ApiKey, version: i16, correlation_id: i32) -> Writer {
     w
 }
 
-/// A request as a frame, with its size before it.
+/// Encodes a request as a size-prefixed frame.
 pub fn encode_request<'a, R: Request<'a>>(
     version: i16,
     correlation_id: i32,
@@ -102,7 +99,7 @@ pub fn encode_request<'a, R: Request<'a>>(
     w.finish_frame()
 }
 
-/// The response to a request of `key` at `version` as a frame, with its size before it.
+/// Encodes the response to a request of `key` at `version` as a size-prefixed frame.
 pub fn encode_response<'a, M: Message<'a>>(
     key: ApiKey,
     version: i16,
@@ -112,8 +109,8 @@ pub fn encode_response<'a, M: Message<'a>>(
     encode_response_at(key, version, version, correlation_id, response)
 }
 
-/// A response whose body has another version than its header: ApiVersions answers an unsupported version so, with a
-/// body of version 0.
+/// Encodes a response whose body version differs from its header's. ApiVersions responds to an unsupported
+/// version this way, with a version 0 body.
 pub fn encode_response_at<'a, M: Message<'a>>(
     key: ApiKey,
     header_version: i16,
@@ -126,7 +123,7 @@ pub fn encode_response_at<'a, M: Message<'a>>(
     w.finish_frame()
 }
 
-/// Any request as a frame, with its size before it.
+/// Encodes an [`AnyRequest`] as a size-prefixed frame.
 pub fn encode_any_request(
     version: i16,
     correlation_id: i32,
@@ -138,7 +135,7 @@ pub fn encode_any_request(
     w.finish_frame()
 }
 
-/// Any response as a frame, with its size before it.
+/// Encodes an [`AnyResponse`] as a size-prefixed frame.
 pub fn encode_any_response(
     version: i16,
     correlation_id: i32,
@@ -149,7 +146,7 @@ pub fn encode_any_response(
     w.finish_frame()
 }
 
-/// Decodes a whole response: its header, its body, and nothing after it.
+/// Decodes a response's header and body, and rejects trailing bytes.
 pub fn decode_response<'a, R: Request<'a>>(
     frame: &'a Rope,
     version: i16,

@@ -1,8 +1,9 @@
-//! How records lie in keys and values of their logs.
+//! Serialization of metadata and coordinator records into the keys and values of log records.
 //!
-//! Metadata records (`AbstractApiMessageSerde.java`): frame version 1, key and version as unsigned varints, then the
-//! fields. Coordinators' records (`CoordinatorRecordSerde.java`): the number of the kind, or the version of the
-//! value, as an int16, then the fields. So are the subscriptions and assignments of the classic consumer protocol.
+//! Metadata records (`AbstractApiMessageSerde.java`) consist of frame version 1, key and version as unsigned
+//! varints, then the fields. Coordinator records (`CoordinatorRecordSerde.java`) have an int16, the record
+//! type in a key or the version in a value, then the fields. Subscriptions and assignments of the classic
+//! consumer protocol use the same layout.
 
 use alloc::vec::Vec;
 
@@ -18,7 +19,7 @@ impl MetadataRecord {
         Ok(MetadataRecord::decode_versioned(value)?.0)
     }
 
-    /// Decodes the value of a record of the metadata log, and tells its version.
+    /// Like `decode_value`, but also returns the record's version.
     pub fn decode_versioned(value: &[u8]) -> Result<(MetadataRecord, i16), DecodeError> {
         let mut r = Reader::from_slice(value);
         r.begin("MetadataRecord");
@@ -33,8 +34,9 @@ impl MetadataRecord {
         Ok((record, version))
     }
 
-    /// The version that Kafka 4.3 writes at metadata.version 4.3-IV0: the latest, but of a change of a broker's
-    /// registration the oldest that has what changed (`ReplicationControlManager.java`).
+    /// Returns the version that Kafka 4.3 writes at metadata.version 4.3-IV0. That is the latest, except that
+    /// a broker registration change uses the oldest version that has the changed fields
+    /// (`ReplicationControlManager.java`).
     pub fn version_to_write(&self) -> i16 {
         match self {
             MetadataRecord::BrokerRegistrationChange(change) if change.cordoned_log_dirs.is_some() => 3,
@@ -45,15 +47,15 @@ impl MetadataRecord {
         }
     }
 
-    /// The value of a record of the metadata log, at the version that Kafka 4.3 writes.
+    /// Encodes the record as a metadata log value, at the version that Kafka 4.3 writes.
     ///
-    /// Panics if a string in it is longer than the format allows, 32,767 bytes: what comes from outside is decoded or
-    /// validated before it becomes a record.
+    /// Panics if a string exceeds the format's limit of 32,767 bytes. External input is decoded or validated
+    /// before it becomes a record.
     pub fn encode_value(&self) -> Vec<u8> {
         self.encode_value_at(self.version_to_write()).expect("the version has every field that is set")
     }
 
-    /// The value of a record of the metadata log, at `version`.
+    /// Encodes the record as a metadata log value at `version`.
     pub fn encode_value_at(&self, version: i16) -> Result<Vec<u8>, EncodeError> {
         let mut w = Writer::with_capacity(64);
         self.write_value(&mut w, version)?;
@@ -69,13 +71,13 @@ impl MetadataRecord {
     }
 }
 
-/// A key or version that was written as an unsigned varint.
+/// Reads a key or version that is encoded as an unsigned varint.
 fn small(r: &mut Reader<'_>) -> Result<i16, DecodeError> {
     let value = r.uvarint()?;
     i16::try_from(value).map_err(|_| r.error(DecodeReason::Value(value.into())))
 }
 
-/// Keys have one version, 0: a kind whose key changes becomes another kind.
+/// Keys only have version 0: a changed key becomes a new record type.
 const KEY_VERSION: i16 = 0;
 
 impl GroupKey {
@@ -89,7 +91,7 @@ impl GroupKey {
         Ok(key)
     }
 
-    /// The key of a record of `__consumer_offsets`.
+    /// Encodes the key of a `__consumer_offsets` record.
     pub fn encode(&self) -> Result<Vec<u8>, EncodeError> {
         let mut w = Writer::with_capacity(64);
         w.i16(self.key());
@@ -99,7 +101,7 @@ impl GroupKey {
 }
 
 impl GroupValue {
-    /// Decodes the value of a record of `__consumer_offsets` whose key is of the kind `kind`.
+    /// Decodes the value of a `__consumer_offsets` record whose key has type `kind`.
     pub fn decode(kind: i16, value: &[u8]) -> Result<GroupValue, DecodeError> {
         let mut r = Reader::from_slice(value);
         r.begin("GroupValue");
@@ -109,7 +111,7 @@ impl GroupValue {
         Ok(value)
     }
 
-    /// The value of a record of `__consumer_offsets`, at `version`.
+    /// Encodes the value of a `__consumer_offsets` record at `version`.
     pub fn encode(&self, version: i16) -> Result<Vec<u8>, EncodeError> {
         let mut w = Writer::with_capacity(128);
         w.i16(version);
@@ -118,8 +120,8 @@ impl GroupValue {
     }
 }
 
-/// Decodes an int16 version and the record that follows it, with nothing after it: the values of a coordinator's
-/// records, the entries of a transaction index, the snapshots of producers' states.
+/// Decodes an int16 version followed by a record, and rejects trailing bytes. Used for coordinator record
+/// values, transaction index entries and producer state snapshots.
 pub fn decode_versioned<T: Record>(bytes: &[u8]) -> Result<(T, i16), DecodeError> {
     let mut r = Reader::from_slice(bytes);
     r.begin(T::NAME);
@@ -129,9 +131,9 @@ pub fn decode_versioned<T: Record>(bytes: &[u8]) -> Result<(T, i16), DecodeError
     Ok((record, version))
 }
 
-/// Decodes an int16 version and the record that follows it as consumers do with each other's subscriptions and
-/// assignments (`ConsumerProtocol.java`): a later version than the latest known is read as that one, and what follows
-/// is left.
+/// Decodes an int16 version followed by a record, as consumers read each other's subscriptions and
+/// assignments (`ConsumerProtocol.java`): a newer version is read as the latest known one, and trailing bytes
+/// are ignored.
 pub fn decode_versioned_or_later<T: Record>(bytes: &[u8]) -> Result<(T, i16), DecodeError> {
     let mut r = Reader::from_slice(bytes);
     r.begin(T::NAME);
@@ -140,7 +142,7 @@ pub fn decode_versioned_or_later<T: Record>(bytes: &[u8]) -> Result<(T, i16), De
     Ok((record, version))
 }
 
-/// An int16 version and the record at that version.
+/// Encodes an int16 version followed by the record at that version.
 pub fn encode_versioned<T: Record>(record: &T, version: i16) -> Result<Vec<u8>, EncodeError> {
     let mut w = Writer::with_capacity(64);
     w.i16(version);
@@ -154,7 +156,7 @@ impl TransactionLogKey {
         Ok(decode_versioned(key)?.0)
     }
 
-    /// The key of a record of `__transaction_state`.
+    /// Encodes the key of a `__transaction_state` record.
     pub fn encode_key(&self) -> Result<Vec<u8>, EncodeError> {
         encode_versioned(self, KEY_VERSION)
     }
@@ -166,7 +168,7 @@ impl TransactionLogValue {
         Ok(decode_versioned(value)?.0)
     }
 
-    /// The value of a record of `__transaction_state`, at `version`.
+    /// Encodes the value of a `__transaction_state` record at `version`.
     pub fn encode_value(&self, version: i16) -> Result<Vec<u8>, EncodeError> {
         encode_versioned(self, version)
     }

@@ -1,7 +1,8 @@
 //! Kafka's wire and record formats: every request, response and record, record batches, headers, error codes.
 //!
-//! This crate is the ground of Highwater: it depends on nothing of the project and knows no clock, socket, file or
-//! thread (`no_std` + `alloc`). Decoding borrows from the frame and never reserves more than the frame justifies.
+//! This is Highwater's base crate: it depends on no other crate of the project and uses no clock, socket,
+//! file or thread (`no_std` + `alloc`). Decoding borrows from the frame and never reserves more memory than
+//! the frame's size justifies.
 #![no_std]
 extern crate alloc;
 

@@ -1,10 +1,10 @@
-//! The form of mutants: switches that bring a known bug back, so that a checker can be seen to find it.
+//! Support for mutants: switches that reintroduce a known bug, to show that a checker detects it.
 //!
-//! Nodes and clients have an enum of their own, each with a set that their configuration carries. Without the feature
-//! `mutants` of their crate the set has no room for anything, and asking it costs nothing.
+//! Nodes and clients each declare an enum of mutants, and carry a set of them in their configuration. Without
+//! their crate's `mutants` feature the set is zero-sized and checking it costs nothing.
 
-/// Declares an enum of mutants with their names, their stories (the documentation itself) and where they come from, and
-/// the set of those that are switched on.
+/// Declares an enum of mutants, each with a name, a description (its doc comment) and an origin, and a type
+/// for the set of enabled mutants.
 #[macro_export]
 macro_rules! mutants {
     (
@@ -19,21 +19,21 @@ macro_rules! mutants {
         }
 
         impl $mutant {
-            /// All of them.
+            /// All mutants, in declaration order.
             pub const ALL: &'static [$mutant] = &[$($mutant::$variant),+];
 
-            /// As a scenario names it.
+            /// Returns the name used in scenarios.
             pub const fn name(self) -> &'static str {
                 match self { $($mutant::$variant => $name),+ }
             }
 
-            /// What it does wrong.
+            /// Returns the description of the bug.
             pub fn story(self) -> &'static str {
                 match self { $($mutant::$variant => concat!($($story),+)),+ }.trim()
             }
 
-            /// The KIP or issue that tells of it, and the versions of Kafka that had it; or that it is a slip which
-            /// anybody could make.
+            /// Returns the KIP or issue that describes the bug and the affected Kafka versions, or a note
+            /// that it is a generic mistake.
             pub const fn origin(self) -> &'static str {
                 match self { $($mutant::$variant => $origin),+ }
             }
@@ -47,27 +47,27 @@ macro_rules! mutants {
         }
 
         impl $set {
-            /// The code as it should be.
+            /// No mutant is enabled.
             pub const NONE: $set = $set {
                 #[cfg(feature = "mutants")]
                 bits: 0,
             };
 
-            /// Whether the mutant is on.
+            /// True if the mutant is enabled.
             #[cfg(feature = "mutants")]
             #[inline]
             pub const fn has(self, mutant: $mutant) -> bool {
                 self.bits >> mutant as u32 & 1 == 1
             }
 
-            /// Whether the mutant is on: never in this build.
+            /// Always false: this build has no mutants.
             #[cfg(not(feature = "mutants"))]
             #[inline]
             pub const fn has(self, _mutant: $mutant) -> bool {
                 false
             }
 
-            /// With one more.
+            /// Returns the set with `mutant` enabled.
             #[cfg(feature = "mutants")]
             #[must_use]
             pub const fn with(self, mutant: $mutant) -> $set {
@@ -81,6 +81,6 @@ macro_rules! mutants {
             }
         }
 
-        const _: () = assert!($mutant::ALL.len() <= 128, "a bit for each");
+        const _: () = assert!($mutant::ALL.len() <= 128, "the set has room for at most 128 mutants");
     };
 }

@@ -1,10 +1,11 @@
-//! The nearest known word to a mistyped one: for whoever refuses a setting, a key or a name.
+//! "Did you mean" suggestions for a mistyped setting, key or name.
 
 use alloc::vec::Vec;
 
-/// The nearest of the known words, if one is near: a third of the longer word may differ, at least one letter.
+/// Returns the known word with the smallest edit distance, if that is at most a third of the longer word's
+/// length (but at least 1).
 ///
-/// Case does not count. Of words that are equally near it is the first.
+/// Ignores case. Ties go to the first word.
 pub fn nearest<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let word = letters(word);
     let near = |candidate: &'a str| {
@@ -21,7 +22,8 @@ fn letters(word: &str) -> Vec<char> {
     word.chars().flat_map(char::to_lowercase).collect()
 }
 
-/// How many letters have to be put in, taken out, replaced, or swapped with their neighbour (each at most once).
+/// Returns the optimal string alignment distance: the number of insertions, deletions, substitutions and
+/// adjacent transpositions, with no character edited twice.
 fn distance(a: &[char], b: &[char]) -> usize {
     let mut before: Vec<usize> = Vec::new();
     let mut above: Vec<usize> = (0..=b.len()).collect();

@@ -1,17 +1,18 @@
-//! A rope: bytes in a few shared pieces.
+//! A rope: a byte sequence made of a few shared pieces.
 //!
-//! Frames and record data travel as ropes, so that a response is a head, references to the record chunks of a log,
-//! and a tail, and no record byte is copied between client, wire, log and fetch. The real world hands the pieces to
-//! one vectored write.
+//! Frames and record data are passed as ropes. A response is then a head, references to a log's record
+//! chunks, and a tail, and record bytes are never copied between client, wire, log and fetch. Real nodes pass
+//! the pieces to one vectored write.
 
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
 
 use bytes::{Buf, Bytes, BytesMut};
 
-/// Bytes in a few shared pieces. Cloning shares them.
+/// A byte sequence made of a few shared pieces. Cloning does not copy the bytes.
 ///
-/// A frame is handed on a dozen times between two processes, so a rope is small: it holds only one piece itself.
+/// A frame is moved a dozen times on its way between two processes, so the struct is kept small: only one
+/// piece is stored inline.
 #[derive(Clone, Debug, Default)]
 pub struct Rope {
     pieces: Pieces,
@@ -25,22 +26,22 @@ enum Pieces {
     One(Bytes),
     Many {
         all: Vec<Bytes>,
-        /// How many of the first pieces are read and empty. They go together, since each time the others move up.
+        /// Number of leading pieces that are consumed and empty. They are removed in bulk, since each removal
+        /// shifts the rest.
         gone: usize,
     },
 }
 
-/// A head, the records of two partitions with what lies between them, and a tail.
+/// Enough for a head, two partitions' records with the fields between them, and a tail.
 const FIRST_CAPACITY: usize = 5;
 
 impl Rope {
-    /// No bytes.
     #[inline]
     pub fn new() -> Rope {
         Rope::default()
     }
 
-    /// `len` bytes in these pieces, none of which is empty.
+    /// Creates a rope from non-empty pieces whose lengths sum to `len`.
     #[inline]
     pub(crate) fn of(all: Vec<Bytes>, len: usize) -> Rope {
         debug_assert!(
@@ -93,17 +94,15 @@ impl Rope {
         }
     }
 
-    /// The number of bytes.
     pub fn len(&self) -> usize {
         self.len
     }
 
-    /// Whether there are no bytes.
     pub fn is_empty(&self) -> bool {
         self.len == 0
     }
 
-    /// The pieces, in order, none of them empty.
+    /// Returns the pieces in order. None is empty.
     #[inline]
     pub fn pieces(&self) -> &[Bytes] {
         match &self.pieces {
@@ -113,7 +112,7 @@ impl Rope {
         }
     }
 
-    /// The first piece; nothing if there is none. What a frame begins with nearly always lies in it.
+    /// Returns the first piece, or an empty slice. A frame's header is nearly always within it.
     #[inline]
     pub fn head(&self) -> &[u8] {
         match &self.pieces {
@@ -123,7 +122,7 @@ impl Rope {
         }
     }
 
-    /// The pieces, in order, none of them empty.
+    /// Converts into the pieces, in order. None is empty.
     pub fn into_pieces(self) -> impl Iterator<Item = Bytes> {
         let (one, many, gone) = match self.pieces {
             Pieces::None => (None, Vec::new(), 0),
@@ -133,7 +132,7 @@ impl Rope {
         one.into_iter().chain(many.into_iter().skip(gone))
     }
 
-    /// `len` bytes from `start`, sharing the pieces. Panics when out of bounds, as slices do.
+    /// Returns `len` bytes from `start`, sharing the pieces. Panics if out of bounds.
     pub fn slice(&self, start: usize, len: usize) -> Rope {
         assert!(start + len <= self.len, "slice {start}+{len} of a rope of {}", self.len);
         if let [one] = self.pieces() {
@@ -159,7 +158,7 @@ impl Rope {
 
     /// Drops the first `len` bytes without touching the reference counts of the rest. Panics when out of bounds.
     ///
-    /// A rope that is read piece by piece costs the same for each, however many there are.
+    /// Consuming a rope piece by piece takes amortized constant time per piece.
     #[inline]
     pub fn advance(&mut self, len: usize) {
         let first = match &mut self.pieces {
@@ -193,13 +192,13 @@ impl Rope {
         }
     }
 
-    /// Takes the first `len` bytes off, if they lie in the first piece.
+    /// Splits off the first `len` bytes if they are all in the first piece.
     #[inline(always)]
     pub fn split_head(&mut self, len: usize) -> Option<Bytes> {
         if len != self.len || !matches!(self.pieces, Pieces::One(_)) {
             return self.split_part(len);
         }
-        let Pieces::One(only) = core::mem::take(self).pieces else { unreachable!("just seen") };
+        let Pieces::One(only) = core::mem::take(self).pieces else { unreachable!("the rope was checked to have exactly one piece") };
         Some(only)
     }
 
@@ -209,7 +208,7 @@ impl Rope {
         Some(head)
     }
 
-    /// Copies `out.len()` bytes from `start`. Panics when out of bounds, as slices do.
+    /// Copies `out.len()` bytes from `start`. Panics if out of bounds.
     #[inline]
     pub fn copy_to(&self, start: usize, out: &mut [u8]) {
         match self.head().get(start..start + out.len()) {
@@ -236,7 +235,7 @@ impl Rope {
         }
     }
 
-    /// All bytes from `start` on, to look at: borrowed if they lie in one piece. Panics when out of bounds, as slices do.
+    /// Returns the bytes from `start` on, borrowed if the rope has a single piece. Panics if out of bounds.
     pub fn tail(&self, start: usize) -> Cow<'_, [u8]> {
         match self.pieces() {
             [one] => Cow::Borrowed(&one[start..]),
@@ -244,7 +243,7 @@ impl Rope {
         }
     }
 
-    /// All bytes in one piece: without a copy if they already are.
+    /// Returns all bytes contiguously, copying only if there are several pieces.
     pub fn to_bytes(&self) -> Bytes {
         match self.pieces() {
             [] => Bytes::new(),
@@ -270,7 +269,7 @@ impl From<Bytes> for Rope {
     }
 }
 
-/// Ropes are equal when their bytes are, however these are cut into pieces.
+/// Ropes are equal if their bytes are, regardless of piece boundaries.
 impl PartialEq for Rope {
     fn eq(&self, other: &Rope) -> bool {
         self.len == other.len && self.to_bytes() == other.to_bytes()

@@ -8,12 +8,11 @@ use alloc::vec::Vec;
 /// The byte-order mark.
 pub const MARK: &str = "\u{feff}";
 
-/// Bytes that are no text.
+/// An error in decoding bytes as text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NoText {
-    /// Line and column of the first wrong byte, from 1.
+    /// One-based line and column of the first invalid byte.
     pub at: Option<(usize, usize)>,
-    /// What is wrong.
     pub why: String,
 }
 
@@ -23,10 +22,10 @@ impl core::fmt::Display for NoText {
     }
 }
 
-/// The text of a file's bytes, without a byte-order mark, its lines ended as everywhere.
+/// Decodes a file's bytes, strips a byte order mark, and converts CR-only line endings to LF.
 pub fn decode(bytes: Vec<u8>) -> Result<String, NoText> {
     let text = characters(bytes)?;
-    // Old Macs end lines so, and some programs still do: a comment would have no end.
+    // Classic Mac OS and a few programs end lines with CR alone, and then a `//` comment would never end.
     let old = text.contains('\r') && !text.contains('\n');
     Ok(if old { text.replace('\r', "\n") } else { text })
 }
@@ -55,13 +54,13 @@ fn characters(bytes: Vec<u8>) -> Result<String, NoText> {
     }
 }
 
-/// Line and column of what stands behind a text.
+/// Returns the line and column that follow the text `before`.
 fn place(before: &str) -> (usize, usize) {
     let line = before.rsplit('\n').next().unwrap_or_default();
     (before.matches('\n').count() + 1, line.trim_start_matches(MARK).chars().count() + 1)
 }
 
-/// Which byte of a unit of UTF-16 comes first.
+/// Byte order of UTF-16.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Order {
     Little,
@@ -69,10 +68,10 @@ enum Order {
 }
 
 impl Order {
-    /// Of bytes that are UTF-16: with its mark, or with every other byte of the first two characters zero, as ASCII is.
+    /// Detects UTF-16 by its byte order mark, or by the zero bytes of two leading ASCII characters.
     fn of(bytes: &[u8]) -> Option<Order> {
         match *bytes {
-            // UTF-32, which nobody saves.
+            // UTF-32 is not used in practice.
             [0xff, 0xfe, 0, 0, ..] => None,
             [0xff, 0xfe, ..] => Some(Order::Little),
             [0xfe, 0xff, ..] => Some(Order::Big),
@@ -91,7 +90,7 @@ impl Order {
         let mut text = String::with_capacity(bytes.len() / 2);
         for c in char::decode_utf16(units) {
             let Ok(c) = c else {
-                let why = "half a character stands here; the file is UTF-16 and damaged".to_owned();
+                let why = "found an unpaired surrogate; the file is damaged UTF-16".to_owned();
                 return Err(NoText { at: Some(place(&text)), why });
             };
             text.push(c);

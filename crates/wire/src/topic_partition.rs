@@ -1,19 +1,16 @@
-//! A partition, as everybody names it.
+//! The identifier of a partition.
 
 use alloc::sync::Arc;
 use core::fmt;
 
-/// A topic's name and a partition's number; `purchases-0` when shown.
+/// A topic name and partition index, displayed as `purchases-0`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TopicPartition {
-    /// The topic's name.
     pub topic: Arc<str>,
-    /// The partition's number.
     pub partition: i32,
 }
 
 impl TopicPartition {
-    /// From its parts.
     pub fn new(topic: impl Into<Arc<str>>, partition: i32) -> TopicPartition {
         TopicPartition { topic: topic.into(), partition }
     }
@@ -25,7 +22,7 @@ impl fmt::Display for TopicPartition {
     }
 }
 
-/// Whether two names are equal. Most are short, and two words hold them: that takes less than a call of `memcmp`.
+/// Compares two names. Most are short enough for two word comparisons, which is faster than calling `memcmp`.
 #[inline(always)]
 pub fn same_name(a: &[u8], b: &[u8]) -> bool {
     #[inline(always)]

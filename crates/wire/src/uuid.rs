@@ -15,19 +15,18 @@ static BASE64: GeneralPurpose =
     GeneralPurpose::new(&alphabet::URL_SAFE, NO_PAD.with_decode_allow_trailing_bits(true));
 
 impl Uuid {
-    /// `AAAAAAAAAAAAAAAAAAAAAA`: absent.
+    /// `AAAAAAAAAAAAAAAAAAAAAA`, which means "no id".
     pub const ZERO: Uuid = Uuid([0; 16]);
     /// The topic id of `__cluster_metadata` (`AAAAAAAAAAAAAAAAAAAAAQ`).
     pub const METADATA_TOPIC: Uuid = Uuid([0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1]);
 
-    /// Whether every byte is zero.
     pub fn is_zero(&self) -> bool {
         *self == Uuid::ZERO
     }
 
-    /// A random (version 4) UUID from 16 random bytes.
+    /// Creates a version 4 UUID from 16 random bytes.
     ///
-    /// Kafka avoids ids whose text begins with a dash; a caller that needs this draws again.
+    /// Kafka avoids ids whose text starts with a dash; a caller that needs the same must retry.
     pub fn from_random(mut bytes: [u8; 16]) -> Uuid {
         bytes[6] = (bytes[6] & 0x0f) | 0x40;
         bytes[8] = (bytes[8] & 0x3f) | 0x80;
@@ -40,7 +39,7 @@ impl Uuid {
         (BASE64.decode_slice(text, &mut bytes) == Ok(bytes.len())).then_some(Uuid(bytes))
     }
 
-    /// The 22 characters of Kafka's text form.
+    /// Returns the 22 characters of Kafka's text form.
     pub fn to_text(&self) -> String {
         alloc::format!("{self}")
     }

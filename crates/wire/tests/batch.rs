@@ -1,4 +1,4 @@
-//! Record batches: known bytes, logs that Apache Kafka 4.3.1 wrote, and hostile bytes.
+//! Tests of record batches: known encodings, logs written by Apache Kafka 4.3.1, and malicious input.
 
 use bytes::Bytes;
 use codecs::StdCodecs;
@@ -92,7 +92,7 @@ fn a_leader_stamps_without_touching_the_crc() {
     let header = Batch::parse(&stamped).unwrap().header;
     assert_eq!((header.base_offset, header.partition_leader_epoch), (42, 7));
     header.check_crc(&stamped, &StdCodecs).unwrap();
-    // The records are the very bytes that came in.
+    // The record bytes are shared, not copied.
     assert_eq!(stamped.pieces()[1].as_ptr(), batch.pieces()[0][16..].as_ptr());
 }
 
@@ -217,7 +217,7 @@ fn old_formats_are_refused_by_name() {
     assert_eq!(BatchHeader::parse(&bytes), Err(BatchError::TooSmall(48)));
 }
 
-/// Every bit counts: a changed one is found by the CRC, unless it lies before its range.
+/// The CRC detects any flipped bit within the range that it covers.
 #[test]
 fn changed_bits_are_found() {
     let good = hex(TWO_RECORDS).to_bytes().to_vec();
@@ -232,7 +232,7 @@ fn changed_bits_are_found() {
     }
 }
 
-/// Hostile records with a right CRC: errors, no panic, and an end.
+/// Malicious records with a valid CRC produce errors, without a panic or an endless loop.
 #[test]
 fn hostile_records_are_errors() {
     let good = batch_of(5, &BatchOptions { base_offset: i64::MAX - 2, ..BatchOptions::default() }).to_vec();
@@ -276,7 +276,7 @@ fn log(bytes: &'static [u8]) -> Vec<Batch> {
     all
 }
 
-/// Each record with its batch, after its offsets and the batch's were found to agree.
+/// Visits each record with its batch, after checking that their offsets are consistent.
 fn each_record(batches: &[Batch], mut look: impl FnMut(&Batch, &Record<'_>)) -> usize {
     let mut count = 0;
     for batch in batches {
@@ -293,7 +293,7 @@ fn each_record(batches: &[Batch], mut look: impl FnMut(&Batch, &Record<'_>)) -> 
     count
 }
 
-/// The log again, batch by batch, from its records: the builder writes what Kafka wrote.
+/// Rebuilds a batch from its records, which must reproduce Kafka's bytes.
 fn rebuild(batch: &Batch) -> Bytes {
     let header = batch.header;
     let records = batch.records(&StdCodecs, 1 << 24).unwrap();

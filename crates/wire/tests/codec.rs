@@ -1,4 +1,4 @@
-//! What is shared and what is copied, what cannot be encoded, and the headers of frames.
+//! Tests of record sharing, encoding errors and frame headers.
 
 use bytes::Bytes;
 use wire::frame::*;
@@ -30,7 +30,7 @@ fn without_size(frame: &Rope) -> Rope {
     frame.slice(4, frame.len() - 4)
 }
 
-/// From a client's frame to a follower's, the bytes of large records stay where they are.
+/// Large records are not copied on their way from a client's frame to a follower's.
 #[test]
 fn large_records_are_shared() {
     let records = Bytes::from(vec![7; 1_000]);
@@ -62,7 +62,7 @@ fn what_a_version_lacks_is_an_error() {
     assert_eq!(encode(&request, 14), Err(EncodeError::Field { field, version: 14 }));
     assert!(encode(&request, 15).is_ok());
 
-    // What may be dropped is dropped.
+    // Ignorable fields are dropped.
     let request = FetchRequest { rack_id: "a".into(), ..Default::default() };
     assert!(encode(&request, 10).is_ok());
     assert_ne!(encode(&request, 11), encode(&FetchRequest::default(), 11));
@@ -80,7 +80,7 @@ fn what_a_version_lacks_is_an_error() {
     }
 }
 
-/// A tagged field of more than 127 bytes has a size of two bytes, which is inserted; one within another, too.
+/// A tagged field of more than 127 bytes needs a two-byte size, which the writer inserts, also when nested.
 #[test]
 fn long_tagged_fields_come_back() {
     use produce_response::*;
@@ -95,7 +95,7 @@ fn long_tagged_fields_come_back() {
     }
 }
 
-/// A reader skips tags that it does not know, as KIP-482 wants, but not a tag whose size is wrong.
+/// A reader skips unknown tags, as KIP-482 requires, but rejects a tag with a wrong size.
 #[test]
 fn unknown_tags_are_skipped_and_wrong_sizes_refused() {
     let good = Rope::from(Bytes::from_static(&[0, 0, 0, 1, 0, 2, 1, 77, 2, 8, 8]));
@@ -151,7 +151,8 @@ fn headers_come_back() {
     assert_eq!((header.key(), header.api_key), (None, 0x7f00));
 }
 
-/// A client that asks for a version of ApiVersions that nobody has gets version 0, behind a header that it can read.
+/// A client that requests an unknown version of ApiVersions gets a version 0 response, with a header that it
+/// can read.
 #[test]
 fn an_unsupported_api_versions_request_is_answered_at_version_0() {
     let response = ApiVersionsResponse { error_code: 35, ..Default::default() };

@@ -1,4 +1,4 @@
-//! Fetch and Produce go two ways: with a message in between, and directly. Both must say the same.
+//! Checks that the fast path and the general path agree on Fetch and Produce.
 
 #[path = "common/random.rs"]
 mod random;
@@ -18,7 +18,8 @@ fn without_size(frame: &Rope) -> Rope {
     frame.slice(4, frame.len() - 4)
 }
 
-/// Records of any length: none, few that are copied, many that are shared, in one piece or two.
+/// Generates records that are empty, small enough to be copied or large enough to be shared, in one or two
+/// pieces.
 fn records(rng: &mut Rng) -> Rope {
     let len = [0, 1, 60, 127, 128, 255, 256, 700, 20_000][rng.below(9) as usize];
     let mut rope = Rope::from(Bytes::from(vec![rng.next() as u8; len]));
@@ -33,7 +34,7 @@ fn id(rng: &mut Rng) -> Uuid {
     Uuid([rng.next().to_be_bytes(), rng.next().to_be_bytes()].concat().try_into().unwrap())
 }
 
-/// Bytes that nearly are a message: one of them is another, or the end is missing.
+/// Corrupts a message by changing one byte or truncating it.
 fn spoil(bytes: &Rope, rng: &mut Rng) -> Rope {
     let mut bytes = bytes.to_bytes().to_vec();
     if rng.chance(4) {
@@ -45,7 +46,7 @@ fn spoil(bytes: &Rope, rng: &mut Rng) -> Rope {
     Rope::from(Bytes::from(bytes))
 }
 
-/// Random messages of the schema, what nearly is one of these, and what the caller makes, whole and spoilt.
+/// Generates test inputs: random messages of the schema and messages from `make`, each intact and corrupted.
 fn inputs(schema: &Schema, version: i16, make: impl Fn(&mut Rng) -> Rope) -> Vec<Rope> {
     let mut all = Vec::new();
     for seed in 0..SEEDS {
@@ -57,7 +58,7 @@ fn inputs(schema: &Schema, version: i16, make: impl Fn(&mut Rng) -> Rope) -> Vec
     all
 }
 
-/// What the general way reads, with nothing behind it.
+/// Decodes on the general path, rejecting trailing bytes.
 fn general<'a, M: Message<'a>>(bytes: &'a Rope, version: i16) -> Option<M> {
     let mut r = Reader::new(bytes);
     let message = M::decode(&mut r, version).ok()?;
@@ -144,7 +145,7 @@ fn fetch_requests_are_read_alike() {
         read += 1;
         let asks: Vec<_> = direct.asks().collect();
         let mut message = fetch_message(&direct.head, direct.topic_id, &asks);
-        // What follows a request is ignored; a topic may be named without a partition.
+        // Trailing bytes are ignored, and a topic may have no partitions.
         let general = FetchRequest::decode(&mut Reader::new(&body), fetch::VERSION).unwrap();
         if asks.is_empty() && !general.topics.is_empty() {
             message.topics =
@@ -219,7 +220,7 @@ fn fetch_responses_are_read_alike() {
             continue;
         };
         read += 1;
-        let mut general: FetchResponse<'_> = general(&body, fetch::VERSION).expect("the direct way read it");
+        let mut general: FetchResponse<'_> = general(&body, fetch::VERSION).expect("the fast path accepted this frame");
         general.throttle_time_ms = 0;
         for data in general.responses.iter_mut().flat_map(|topic| &mut topic.partitions) {
             assert!(data.aborted_transactions.take().unwrap_or_default().is_empty());
@@ -325,7 +326,7 @@ fn produce_responses_are_written_and_read_alike() {
         let Some(direct) = produce::Response::read(&all) else { continue };
         read += 1;
         let all: Vec<_> = direct.appended().collect();
-        let general: ProduceResponse<'_> = general(&body, produce::VERSION).expect("the direct way read it");
+        let general: ProduceResponse<'_> = general(&body, produce::VERSION).expect("the fast path accepted this frame");
         assert_eq!(appended_message(direct.topic_id, &all), general);
     }
     assert!(read > SEEDS as usize, "the usual ones are read: {read}");
@@ -346,7 +347,7 @@ fn headers_are_read_alike() {
         for frame in [spoil(&whole, &mut rng), whole] {
             let Some(skimmed) = skim(frame.head()) else { continue };
             let mut reader = Reader::new(&frame);
-            let header = RequestHeader::decode(&mut reader).expect("the direct way read it");
+            let header = RequestHeader::decode(&mut reader).expect("the fast path accepted this frame");
             assert_eq!(
                 (header.key(), header.api_version, header.correlation_id, reader.position()),
                 (Some(skimmed.key), skimmed.version, skimmed.correlation_id, skimmed.body_at)

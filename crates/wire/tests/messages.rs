@@ -1,4 +1,4 @@
-//! Messages as Apache Kafka wrote them, as the schema tables describe them, and as an enemy would write them.
+//! Tests with messages captured from Apache Kafka, generated from the schema tables, and crafted maliciously.
 
 mod common;
 
@@ -75,7 +75,7 @@ fn captured_responses_come_back_byte_for_byte() {
     assert!(seen > 150, "only {seen} responses were captured");
 }
 
-/// What Kafka 4.3.1 advertises is what the table says, but for the telemetry of clients, which it leaves out too.
+/// The table matches what Kafka 4.3.1 advertises, except for the client telemetry APIs, which Kafka omits.
 #[test]
 fn advertised_versions_are_kafkas() {
     let mut seen = [false; 2];
@@ -106,7 +106,7 @@ fn advertised_versions_are_kafkas() {
     assert_eq!(seen, [true; 2]);
 }
 
-/// Every message and record, at every version: what the tables describe is what is decoded and encoded.
+/// Every message and record round-trips at every version that the tables describe.
 #[test]
 fn generated_messages_come_back_byte_for_byte() {
     for schema in SCHEMAS {
@@ -122,7 +122,7 @@ fn generated_messages_come_back_byte_for_byte() {
     }
 }
 
-/// However a frame is cut into pieces, it says the same.
+/// Decoding does not depend on how a frame is split into pieces.
 #[test]
 fn pieces_do_not_matter() {
     let mut rng = Rng::new(7);
@@ -142,7 +142,7 @@ fn pieces_do_not_matter() {
     }
 }
 
-/// Cut anywhere, a message is an error; followed by anything, too.
+/// A truncated message is an error, and so is one with trailing bytes.
 #[test]
 fn cut_and_trailing_bytes_are_refused() {
     let mut rng = Rng::new(11);
@@ -162,7 +162,7 @@ fn cut_and_trailing_bytes_are_refused() {
     }
 }
 
-/// Hostile bytes: nothing panics, and memory stays in proportion to the frame.
+/// Malicious input causes no panic, and memory use stays proportional to the frame.
 #[test]
 fn hostile_bytes_reserve_little() {
     let mut rng = Rng::new(13);

@@ -12,7 +12,7 @@ fn pair(key: &str, value: &str) -> (String, String) {
     (key.to_owned(), value.to_owned())
 }
 
-/// The examples of `java.util.Properties.load`'s documentation.
+/// Examples from the documentation of `java.util.Properties.load`.
 #[test]
 fn as_java_reads_them() {
     let truth = pair("Truth", "Beauty");
@@ -58,7 +58,7 @@ fn files_may_be_utf8_utf16_or_latin1() {
     }
 }
 
-/// As `java.util.Properties.store` writes them.
+/// Escapes a text like `java.util.Properties.store`.
 fn stored(text: &str, is_key: bool) -> String {
     let mut out = String::new();
     for (at, c) in text.chars().enumerate() {

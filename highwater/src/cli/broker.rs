@@ -1,4 +1,4 @@
-//! `highwater broker` and `highwater storage`: one node from Kafka's own `server.properties`.
+//! `highwater broker` and `highwater storage`: a single node configured by Kafka's `server.properties`.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -11,21 +11,22 @@ use super::{out, up};
 
 const FAILED: u8 = 1;
 
-/// What `highwater broker` takes.
+/// Options of `highwater broker`.
 #[derive(clap::Args, Debug)]
 pub struct BrokerArgs {
     /// Kafka's server.properties
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
-    /// Listen where other machines can reach it, though there is no security yet
+    /// Allow listening on addresses that other machines can reach, although there is no authentication or
+    /// encryption
     #[arg(long)]
     insecure_listen: bool,
-    /// Serve /metrics for Prometheus, and /health, at this port of this machine
+    /// Serve /metrics for Prometheus and /health on this local port
     #[arg(long, value_name = "PORT")]
     metrics: Option<u16>,
 }
 
-/// What `highwater storage` does.
+/// Subcommands of `highwater storage`.
 #[derive(clap::Subcommand, Debug)]
 pub enum StorageCommand {
     /// Format the log directories of a node
@@ -33,23 +34,23 @@ pub enum StorageCommand {
         /// Kafka's server.properties
         #[arg(long, short, value_name = "FILE")]
         config: PathBuf,
-        /// The cluster's id: the same for all of its nodes
+        /// The cluster ID, which must be the same on all nodes
         #[arg(long, short = 't', value_name = "ID")]
         cluster_id: String,
-        /// This controller is the first, and alone
+        /// Initialize this controller as the only voter of a new quorum
         #[arg(long, short, conflicts_with = "no_initial_controllers")]
         standalone: bool,
-        /// This controller joins others
+        /// Initialize this controller to join an existing quorum
         #[arg(long, short = 'N')]
         no_initial_controllers: bool,
     },
-    /// Say what is in the log directories of a node, and what is wrong with it
+    /// Describe the log directories of a node and report any problems
     Info {
         /// Kafka's server.properties
         #[arg(long, short, value_name = "FILE")]
         config: PathBuf,
     },
-    /// Make an id for a new cluster
+    /// Generate an ID for a new cluster
     RandomUuid,
 }
 
@@ -58,7 +59,7 @@ fn failed(why: &dyn std::fmt::Display) -> u8 {
     FAILED
 }
 
-/// Runs a node until it is told to end, or ends by itself.
+/// Runs a node until it is stopped by a signal or exits by itself.
 pub fn broker(args: &BrokerArgs) -> u8 {
     let properties = match Properties::read(&args.config) {
         Ok(properties) => properties,
@@ -80,7 +81,7 @@ pub fn broker(args: &BrokerArgs) -> u8 {
     };
     let asked = node.clone();
     if let Err(error) = ctrlc::set_handler(move || asked.stop()) {
-        out::tell(&format!("warning: ^C will not stop the node in order: {error}"));
+        out::tell(&format!("warning: ^C will not shut the node down gracefully: {error}"));
     }
     if node.wait_ready() == Phase::Running {
         out::print("ready; ^C stops it\n");
@@ -91,14 +92,14 @@ pub fn broker(args: &BrokerArgs) -> u8 {
     }
 }
 
-/// Says on standard error what happens, as a service's log.
+/// Logs an event to standard error.
 fn tell(_: &str, event: &Event) {
     if let Some(text) = up::words(event) {
         out::tell(&reports::plain::line(&text));
     }
 }
 
-/// Formats, looks, or makes an id.
+/// Runs a `storage` subcommand.
 pub fn storage(command: &StorageCommand) -> u8 {
     let done = match command {
         StorageCommand::Info { config } => match Properties::read(config) {

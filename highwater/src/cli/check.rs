@@ -1,4 +1,4 @@
-//! `highwater check`: the anomalies of Jepsen's Kafka workload in a history from elsewhere.
+//! `highwater check`: finds the anomalies of Jepsen's Kafka workload in an external history.
 
 use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
@@ -11,44 +11,44 @@ use sim::checkers::jepsen::{self, Case, Found, History, Key, Options, SubVia, Ve
 use sim::scenario::nearest::nearest;
 use sim::text;
 
-/// Something was found that is not allowed.
+/// Exit code for an anomaly that is not allowed.
 const FOUND: u8 = 3;
-/// So many cases of an anomaly are shown unless all are asked for.
+/// Number of cases shown per anomaly without `--all`.
 const SHOWN: usize = 3;
-/// So many characters of an operation are shown.
+/// Maximum number of characters shown of an operation.
 const WIDE: usize = 160;
 
 /// Options of `highwater check`.
 #[derive(Args, Debug)]
 pub struct CheckArgs {
-    /// A history in EDN, as `highwater run --edn` and Jepsen write it
+    /// A history in EDN, as written by `highwater run --edn` or Jepsen
     pub file: PathBuf,
-    /// How all consumers came to their partitions; each as it asked for them itself unless given
+    /// How consumers got their partitions [default: taken from each consumer's operations]
     #[arg(long, value_enum)]
     pub sub_via: Option<Via>,
-    /// Whether offsets also order writes; once without and once with them unless given
+    /// Whether offsets imply write-write dependencies [default: check both without and with them]
     #[arg(long, value_name = "BOOL", action = clap::ArgAction::Set)]
     pub ww_deps: Option<bool>,
-    /// Allow an anomaly besides what Kafka always allows
+    /// Allow an anomaly in addition to those that Kafka always allows
     #[arg(long, value_name = "NAME")]
     pub allow: Vec<String>,
-    /// Allow nothing
+    /// Allow no anomalies, not even those that Kafka allows
     #[arg(long)]
     pub strict: bool,
-    /// Show every case of each anomaly, and all of what is allowed
+    /// Show every case of each anomaly, including allowed ones
     #[arg(long)]
     pub all: bool,
-    /// Print one JSON document and nothing else
+    /// Print only a JSON document
     #[arg(long)]
     pub json: bool,
 }
 
-/// How consumers come to their partitions.
+/// A value of `--sub-via`.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 pub enum Via {
-    /// They take them
+    /// Consumers assign partitions to themselves
     Assign,
-    /// A group hands them out
+    /// A consumer group assigns the partitions
     Subscribe,
 }
 
@@ -72,7 +72,7 @@ pub fn check(args: &CheckArgs) -> u8 {
     };
     if history.ops.is_empty() {
         return refuse(&format!(
-            "error: {path}: no client's operation stands here\n  = help: such as {{:process 0, :type :invoke, :f :poll, :value [[:poll]]}}"
+            "error: {path}: the file contains no client operations\n  = help: an operation looks like {{:process 0, :type :invoke, :f :poll, :value [[:poll]]}}"
         ));
     }
     let verdict = jepsen::judge(&history, &options);
@@ -115,12 +115,12 @@ fn options(args: &CheckArgs) -> Result<Options, String> {
 
 fn read(path: &Path) -> Result<String, String> {
     text::read(path).map_err(|e| {
-        let help = "a history is EDN, a text in UTF-8 or UTF-16";
+        let help = "a history is an EDN text file in UTF-8 or UTF-16";
         format!("error: {}{}: {e}\n  = help: {help}", path.display(), e.place())
     })
 }
 
-/// Where the lines of a text begin.
+/// The byte offsets at which the lines of a text start.
 struct Lines(Vec<usize>);
 
 impl Lines {
@@ -129,13 +129,13 @@ impl Lines {
         Lines(std::iter::once(0).chain(ends.map(|(at, _)| at + 1)).collect())
     }
 
-    /// From 1.
+    /// Returns the one-based line number of a byte offset.
     fn number(&self, at: usize) -> usize {
         self.0.partition_point(|begin| *begin <= at)
     }
 }
 
-/// What is told of a history.
+/// Renders the result of checking a history.
 struct Page<'a> {
     path: &'a str,
     text: &'a str,
@@ -163,7 +163,7 @@ impl Page<'_> {
             }
         }
         page.push_str(&match bad.as_slice() {
-            [] => "\nNo anomaly was found that is not allowed.\n".to_owned(),
+            [] => "\nNo disallowed anomalies were found.\n".to_owned(),
             bad => {
                 let names: Vec<&str> = bad.iter().map(|found| found.name).collect();
                 format!("\nNot allowed: {}\n", names.join(", "))
@@ -179,7 +179,7 @@ impl Page<'_> {
         processes.dedup();
         let mut text = format!("{} of {}", count(operations, "operation"), count(processes.len(), "process"));
         if self.history.unclosed > 0 {
-            text.push_str(&format!("; {} open at the end, taken for :info", self.history.unclosed));
+            text.push_str(&format!("; {} still open at the end, treated as :info", self.history.unclosed));
         }
         let names = self.key_names();
         if !names.is_empty() {
@@ -188,7 +188,7 @@ impl Page<'_> {
         text
     }
 
-    /// What the comments at the head say of the keys.
+    /// Returns the comments at the top of the file that name the keys.
     fn key_names(&self) -> Vec<&str> {
         const MOST: usize = 16;
         let comments = self.text.lines().map_while(|line| line.trim_start().strip_prefix(';'));
@@ -215,7 +215,7 @@ impl Page<'_> {
         text
     }
 
-    /// An operation as it stands in the file, on one line.
+    /// Returns an operation's source text on one line.
     fn source(&self, at: usize) -> String {
         let source = &self.text[self.history.ops[at].span.clone()];
         let mut line = String::new();
@@ -237,7 +237,7 @@ impl Page<'_> {
         let key = &self.history.keys[key];
         let line = self.lines.number(self.history.ops[at].span.start);
         format!(
-            "error: {}:{line}: the value {value} of key {key} is polled here, and no operation sends it: the history cannot be judged as a whole\n  = help: each value that is polled was sent by a :send or :txn of the same history",
+            "error: {}:{line}: the value {value} of key {key} is polled here, but no operation sends it: the history cannot be checked completely\n  = help: every polled value must be sent by a :send or :txn in the same history",
             self.path
         )
     }

@@ -1,4 +1,4 @@
-//! What `highwater run` and `highwater sweep` write for CI systems.
+//! Output of `highwater run` and `highwater sweep` for CI systems.
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -11,50 +11,50 @@ use super::files;
 /// Options for CI systems.
 #[derive(Args, Debug, Default)]
 pub struct CiArgs {
-    /// Write JUnit's XML into this file
+    /// Write a JUnit XML report to this file
     #[arg(long, value_name = "FILE")]
     pub junit: Option<PathBuf>,
-    /// Write SARIF 2.1.0 into this file
+    /// Write a SARIF 2.1.0 report to this file
     #[arg(long, value_name = "FILE")]
     pub sarif: Option<PathBuf>,
-    /// Print GitHub's annotations (to standard error if JSON goes to standard output)
+    /// Print GitHub Actions annotations (to standard error if JSON goes to standard output)
     #[arg(long)]
     pub github: bool,
 }
 
 impl CiArgs {
-    /// Whether anything is to be written.
+    /// True if any CI output was requested.
     pub fn any(&self) -> bool {
         self.junit.is_some() || self.sarif.is_some() || self.github
     }
 
-    /// Says why nothing was run, to people and to the CI system. The exit code.
+    /// Reports why nothing was run, on standard error and in the CI output. Returns the exit code.
     pub fn refuse(&self, scenario: &Path, why: &str, json_on_stdout: bool) -> u8 {
         let code = super::refuse(why);
-        // What cannot be run is still a file of somebody's.
+        // Never overwrite the scenario file, even if it is invalid.
         let writes = [("--junit", self.junit.as_ref()), ("--sarif", self.sarif.as_ref())];
         if self.any() && files::check(&[scenario], &writes).is_ok() {
             let text = anstream::adapter::strip_str(why).to_string();
             let suite = reports::ci::of_refusal(&scenario.display().to_string(), &text);
-            // Where that cannot be written either, the first reason is the one to mend.
+            // If this fails too, the original error is the one to fix.
             let _ = self.write(&suite, json_on_stdout);
         }
         code
     }
 
-    /// Writes what was asked for.
+    /// Writes the requested CI output.
     pub fn write(&self, suite: &Suite, json_on_stdout: bool) -> Result<(), String> {
         if let Some(path) = &self.junit {
             write(path, &reports::junit::document(suite))?;
         }
         if let Some(path) = &self.sarif {
             let document = reports::sarif::document(suite, env!("CARGO_PKG_VERSION"));
-            write(path, &(serde_json::to_string_pretty(&document).expect("plain JSON") + "\n"))?;
+            write(path, &(serde_json::to_string_pretty(&document).expect("a JSON value always serializes") + "\n"))?;
         }
         if self.github {
             let lines = reports::github::annotations(suite);
             if json_on_stdout {
-                // These are to be heard.
+                // Bypass `out`, which would escape these workflow commands.
                 let _ = std::io::stderr().write_all(lines.as_bytes());
             } else {
                 super::out::print(&lines);
@@ -67,7 +67,7 @@ impl CiArgs {
 fn write(path: &Path, text: &str) -> Result<(), String> {
     std::fs::write(path, text).map_err(|e| {
         format!(
-            "error: {} cannot be written: {e}\n  = help: name a file in a directory that is there",
+            "error: {} cannot be written: {e}\n  = help: choose a file in an existing directory",
             path.display()
         )
     })

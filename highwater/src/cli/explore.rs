@@ -1,4 +1,4 @@
-//! `highwater explore`: each seed draws a whole scenario of its own.
+//! `highwater explore`: generates and runs a random scenario for each seed.
 
 use std::fmt::Write as _;
 use std::fs::File;
@@ -24,22 +24,22 @@ use sim::text::file_word;
 /// Options of `highwater explore`.
 #[derive(Args, Debug)]
 pub struct ExploreArgs {
-    /// First and last seed: 1..1000 is a thousand scenarios
+    /// Range of seeds, inclusive: 1..1000 generates a thousand scenarios
     #[arg(long, value_name = "A..B", value_parser = seeds)]
     pub seeds: Seeds,
-    /// How many at once; as many as there are cores unless given
+    /// Number of parallel runs [default: the number of cores]
     #[arg(long, default_value_t = 0, hide_default_value = true)]
     pub jobs: usize,
-    /// Begin no run after so much real time: 30s, 10m, 2h
+    /// Start no new run after this much real time, such as 30s, 10m or 2h
     #[arg(long, value_name = "TIME", value_parser = budget)]
     pub budget: Option<f64>,
-    /// Write a line of JSON for each run, in the order of seeds
+    /// Write one line of JSON per run, in seed order
     #[arg(long, value_name = "FILE")]
     pub jsonl: Option<PathBuf>,
-    /// Write each scenario that was drawn into this directory
+    /// Write each generated scenario to this directory
     #[arg(long, value_name = "DIR")]
     pub write: Option<PathBuf>,
-    /// Real time in which all findings are shrunk, into files in the directory of --write or beside you
+    /// Total real time for shrinking findings; the results go to the --write directory or the current one
     #[arg(long, value_name = "TIME", value_parser = budget, default_value = "60s")]
     pub shrink_budget: f64,
     /// Do not shrink findings
@@ -47,12 +47,12 @@ pub struct ExploreArgs {
     pub no_shrink: bool,
 }
 
-/// What came of it so far.
+/// Running totals of an exploration.
 #[derive(Default)]
 struct Sum {
     runs: u64,
     verdicts: wire::sorted::SortedMap<Verdict, u64>,
-    /// Runs that found nothing, and in which some client got nothing through: nobody promised that.
+    /// Runs without a finding in which some client made no progress, which is not guaranteed.
     silent: u64,
     virtual_seconds: f64,
     findings: Findings,
@@ -64,7 +64,7 @@ struct Sum {
     exemptions: wire::sorted::SortedMap<String, u64>,
 }
 
-/// Draws and runs; stops on ^C with what it has.
+/// Generates and runs scenarios. On ^C, reports the results so far.
 pub fn explore(args: &ExploreArgs) -> u8 {
     let mut out = match Files::open(args) {
         Ok(out) => out,
@@ -104,7 +104,7 @@ pub fn explore(args: &ExploreArgs) -> u8 {
     }
 }
 
-/// A finding, with the line that repeats it.
+/// Describes a finding, with the command that reproduces it.
 fn told(cause: &str, found: &Finding) -> String {
     let mut page = String::new();
     let more = match found.seeds.len() {
@@ -121,7 +121,8 @@ fn told(cause: &str, found: &Finding) -> String {
     page
 }
 
-/// Shrinks one of so many findings, and says what came of it.
+/// Shrinks a finding within its share of the budget and describes the result. `findings` is their total
+/// number.
 fn shrunk(args: &ExploreArgs, found: &Finding, findings: usize) -> String {
     if args.no_shrink || pool::interrupted() {
         return String::new();
@@ -185,7 +186,7 @@ impl Sum {
             self.verdicts.iter().map(|(v, count)| format!("{count} {}", v.word())).collect();
         let silent = match self.silent {
             0 => String::new(),
-            count => format!("; in {count} of them some client got nothing through"),
+            count => format!("; in {count} of them some client made no progress"),
         };
         let _ = writeln!(page, "{}{silent}", verdicts.join(", "));
         let (seconds, rate) = (self.virtual_seconds, self.virtual_seconds / wall.max(1e-9));
@@ -194,13 +195,13 @@ impl Sum {
         let noun = if planned == 1 { "scenario" } else { "scenarios" };
         let _ = writeln!(page, "{done} {noun}, {seconds:.0} virtual seconds in {wall:.1} s ({rate:.0}x)");
         if ended == Ended::OutOfTime {
-            let _ = writeln!(page, "the time was up (--budget)");
+            let _ = writeln!(page, "stopped early: the time budget (--budget) ran out");
         }
         page
     }
 }
 
-/// Where runs and what was drawn go.
+/// The destinations of `--jsonl` and `--write`.
 struct Files {
     lines: Option<(PathBuf, BufWriter<File>)>,
     dir: Option<PathBuf>,
@@ -233,7 +234,7 @@ impl Files {
 }
 
 fn cannot_write(path: &Path, e: &std::io::Error) -> String {
-    format!("error: {} cannot be written: {e}\n  = help: name a place that is there", path.display())
+    format!("error: {} cannot be written: {e}\n  = help: choose a path in an existing directory", path.display())
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! `highwater run --film`, `--html`, `--svg` and `--pcap`: what was recorded of a run, as files.
+//! `highwater run --film`, `--html`, `--svg` and `--pcap`: writes the recording of a run to files.
 
 use std::path::Path;
 
@@ -10,7 +10,7 @@ use wire::{Codecs, Compression};
 use super::record;
 use super::run::RunArgs;
 
-/// Writes the files that were asked for. Browsers and `gunzip` read a compressed film as it is.
+/// Writes the requested files. A compressed film is plain gzip, which browsers and `gunzip` can read.
 pub fn write(
     args: &RunArgs,
     scenario: &Scenario,
@@ -45,7 +45,7 @@ pub fn write(
     save(path, &bytes)
 }
 
-/// The film of a run as JSON.
+/// Serializes the film of a run as JSON.
 pub fn text(scenario: &Scenario, text: &str, set: &[String], outcome: &Outcome) -> Result<String, String> {
     let film = outcome.film.as_ref().ok_or("error: the run was not filmed")?;
     let drawn = scenario.drawn(outcome.report.seed).map_err(|problem| format!("error: {problem}"))?;
@@ -53,7 +53,7 @@ pub fn text(scenario: &Scenario, text: &str, set: &[String], outcome: &Outcome) 
     Ok(film.to_json(&about))
 }
 
-/// Writes a file that was asked for.
+/// Writes an output file.
 pub fn save(path: &Path, bytes: &[u8]) -> Result<(), String> {
     std::fs::write(path, bytes).map_err(|why| format!("error: {} cannot be written: {why}", path.display()))
 }

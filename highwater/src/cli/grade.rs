@@ -1,4 +1,4 @@
-//! `highwater grade`: marks a session of the shell by an exercise of the course.
+//! `highwater grade`: grades a saved shell session against an exercise of the course.
 
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
@@ -9,23 +9,23 @@ use sim::scenario::Scenario;
 use super::{load, out, refuse};
 use crate::builtin;
 
-/// The scenarios of the course's exercises that are not in its own folder.
+/// Exercises whose scenarios are outside the `course` directory.
 const ELSEWHERE: [(u32, &str); 2] = [(2, "keys-and-order"), (4, "kill-broker-1")];
 
 /// Options of `highwater grade`.
 #[derive(Args, Debug)]
 pub struct GradeArgs {
-    /// The exercise: `exercise-4`, the name of a scenario, or a file
+    /// The exercise: `exercise-4`, the name of a built-in scenario, or a file
     pub exercise: PathBuf,
-    /// What `save` has written in the shell
+    /// A session written by the shell's `save` command
     #[arg(value_name = "SESSION.json")]
     pub session: PathBuf,
-    /// The seed; that of the session unless given
+    /// The seed [default: the seed of the session]
     #[arg(long)]
     pub seed: Option<u64>,
 }
 
-/// Says what was reached; 0 if that is everything, 1 if not.
+/// Prints which goals were reached. Returns 0 if all were, and 1 otherwise.
 pub fn grade(args: &GradeArgs) -> u8 {
     match marked(args) {
         Ok((name, grade)) => {
@@ -42,13 +42,13 @@ fn marked(args: &GradeArgs) -> Result<(String, shell::Grade), String> {
     let (session, seed) = read(&args.session)?;
     let seed = args.seed.or(seed).ok_or_else(|| {
         let file = args.session.display();
-        format!("error: {file} does not say its seed\n  = help: add --seed with the seed that the shell has printed")
+        format!("error: {file} does not record its seed\n  = help: add --seed with the seed that the shell printed")
     })?;
     let grade = shell::grade(&exercise, &session, seed).map_err(|why| format!("error: {why}"))?;
     Ok((asked.file_stem().unwrap_or_default().to_string_lossy().into_owned(), grade))
 }
 
-/// A scenario, and the seed that a saved session says it was typed with.
+/// Loads a scenario and, if it is a saved session, the seed that it was recorded with.
 fn read(path: &Path) -> Result<(Scenario, Option<u64>), String> {
     let sheet = load(path)?;
     let document = sheet.document(None, &[]).map_err(|why| why.to_string())?;
@@ -57,7 +57,7 @@ fn read(path: &Path) -> Result<(Scenario, Option<u64>), String> {
     Ok((sheet.variant(None).map_err(|why| why.to_string())?, seed))
 }
 
-/// The scenario of `exercise-7`; everything else is a name or a file.
+/// Resolves `exercise-7` to its scenario. Any other argument is already a name or a file.
 fn exercise(asked: &Path) -> Result<PathBuf, String> {
     let text = asked.to_string_lossy();
     let Some(number) = text.strip_prefix("exercise-").and_then(|number| number.parse::<u32>().ok()) else {
@@ -69,7 +69,7 @@ fn exercise(asked: &Path) -> Result<PathBuf, String> {
     let from = format!("\"from\": \"Course, exercise {number}\"");
     let found = builtin::all().into_iter().find(|(_, _, text)| text.contains(&from));
     found.map(|(_, name, _)| PathBuf::from(name)).ok_or_else(|| {
-        format!("error: {text}: there is nothing to mark in it\n  = help: exercises from exercise-1 to exercise-11 can be marked")
+        format!("error: {text}: there is no such exercise to grade\n  = help: exercise-1 to exercise-11 can be graded")
     })
 }
 
@@ -82,7 +82,7 @@ fn page(name: &str, grade: &shell::Grade) -> String {
             Some(at) => writeln!(page, "reached     {at:>7.1}s  {}", mark.text),
             None => writeln!(page, "not reached           {}", mark.text),
         };
-        // What comes after the first that is missing was not even looked for.
+        // Goals after the first missed one were never checked.
         if mark.at.is_none() && std::mem::take(&mut is_next) {
             if !mark.found.is_empty() {
                 let _ = writeln!(page, "{:22}found: {}", "", mark.found);
@@ -93,7 +93,7 @@ fn page(name: &str, grade: &shell::Grade) -> String {
         }
     }
     if let Some(why) = &grade.failed {
-        let _ = writeln!(page, "\nThe session did not end well: {why}");
+        let _ = writeln!(page, "\nThe session failed: {why}");
     }
     let all = grade.marks.len();
     let verdict = if grade.is_solved() { "solved" } else { "not solved yet" };

@@ -1,4 +1,4 @@
-//! `highwater import`: a scenario from the compose file or the properties files of a real cluster.
+//! `highwater import`: converts the compose file or properties files of a real cluster to a scenario.
 
 use std::fs::OpenOptions;
 use std::io::{ErrorKind, Read, Write};
@@ -16,12 +16,12 @@ pub struct ImportArgs {
     /// A docker-compose.yml, or the server.properties of every server; `-` is standard input
     #[arg(required = true, value_name = "FILE")]
     pub files: Vec<PathBuf>,
-    /// Write the scenario here instead of printing it; a file that is there already stays as it is
+    /// Write the scenario to this file instead of printing it; an existing file is not overwritten
     #[arg(long, value_name = "FILE")]
     pub out: Option<PathBuf>,
 }
 
-/// Writes the scenario, and says how much of the files is in it.
+/// Writes the scenario and reports whether any settings were dropped or changed.
 pub fn import(args: &ImportArgs) -> u8 {
     let places = [("--out", args.out.as_ref())];
     let made = imported(&args.files, &places).map(|(imported, _)| imported);
@@ -29,8 +29,8 @@ pub fn import(args: &ImportArgs) -> u8 {
         Ok(imported) => {
             let nodes: Vec<&str> = imported.nodes.iter().map(|stand| stand.node.as_str()).collect();
             let remarks = match imported.remarks.is_empty() {
-                true => "Everything in the files has a counterpart here.",
-                false => "The comments at the top of the scenario list what has none, or another one.",
+                true => "All settings were imported.",
+                false => "Some settings were dropped or changed: see the comments at the top of the scenario.",
             };
             out::tell(&format!("Imported: {}. {remarks}", nodes.join(", ")));
             if let Some(file) = &args.out {
@@ -42,7 +42,7 @@ pub fn import(args: &ImportArgs) -> u8 {
     }
 }
 
-/// A scenario from files, and the files' names and texts.
+/// Imports a scenario from files. Also returns the files' names and contents.
 pub fn imported(
     paths: &[PathBuf],
     writes: &[(&str, Option<&PathBuf>)],
@@ -55,7 +55,7 @@ pub fn imported(
             if path == Path::new("-") { "standard input".to_owned() } else { path.display().to_string() };
         texts.push((name, read(path)?));
     }
-    // As Docker does: variables have their values in the file .env beside the first compose file.
+    // Like Docker, read variables from the `.env` file next to the first compose file.
     let beside = paths[0].with_file_name(".env");
     if paths.iter().all(|path| !path.ends_with(".env")) && beside.is_file() {
         texts.push((beside.display().to_string(), read(&beside)?));
@@ -67,11 +67,11 @@ pub fn imported(
     Ok((imported, texts))
 }
 
-/// The files that compose files refer to, by the names that they have for them. One that is not there is left to the
-/// remarks.
+/// Reads the files that the compose files refer to, keyed by the names used there. Missing files are reported
+/// in the remarks.
 fn referred(paths: &[PathBuf], texts: &[(String, String)]) -> Result<Vec<(String, String)>, String> {
     let mut others: Vec<(String, String)> = Vec::new();
-    // Those that a file refers to may refer to more, all from the folder of the first one.
+    // Referenced files may refer to further ones; all paths are relative to the first file's directory.
     let mut new: Vec<(String, String)> = texts.to_vec();
     while let Some((name, text)) = new.pop() {
         for other in ::import::referred(&Source { name: &name, text: &text }) {
@@ -110,8 +110,8 @@ fn write(args: &ImportArgs, imported: &Imported) -> Result<(), String> {
     let file = OpenOptions::new().write(true).create_new(true).open(path);
     file.and_then(|mut file| file.write_all(imported.scenario.as_bytes())).map_err(|e| {
         let (why, help) = match e.kind() {
-            ErrorKind::AlreadyExists => ("this file is there already".to_owned(), "name another file"),
-            _ => (format!("it cannot be written: {e}"), "name a file in a folder that is there"),
+            ErrorKind::AlreadyExists => ("this file already exists".to_owned(), "choose another file"),
+            _ => (format!("it cannot be written: {e}"), "choose a file in an existing directory"),
         };
         format!("error: --out {}: {why}\n  = help: {help}", path.display())
     })

@@ -1,4 +1,4 @@
-//! The `kafka-*` commands against a real cluster, Highwater's or Apache Kafka's.
+//! Runs the `kafka-*` commands against a real cluster, either Highwater or Apache Kafka.
 
 use std::ffi::OsString;
 use std::io::{IsTerminal, Read};
@@ -8,12 +8,13 @@ use server::client::{self, Input, Outside, Stage, Told};
 
 use super::out;
 
-/// Reads the files of nodes and needs no cluster.
+/// The only tool that reads node files directly and needs no cluster.
 const DUMP_LOG: &str = "kafka-dump-log";
-/// The one tool that reads its standard input. The others leave it to the script that they are called from.
+/// The only tool that reads standard input. The others leave it to the calling script.
 const READS_STDIN: &str = "kafka-console-producer";
 
-/// The arguments of this process. Called by the name of a `kafka-*` command, as through a link, it is that command.
+/// Returns the process arguments. If the binary was invoked as a `kafka-*` command, for example through a
+/// link, that name is inserted as the subcommand.
 pub fn arguments() -> Vec<OsString> {
     let mut arguments: Vec<OsString> = std::env::args_os().collect();
     let called = arguments.first().and_then(|path| Path::new(path).file_stem()).map(OsString::from);
@@ -27,22 +28,22 @@ fn is_command(name: &str) -> bool {
     client::names().any(|known| known == name)
 }
 
-/// The words of a command that needs a cluster, if that is what was asked for.
+/// Returns the command line if it is a `kafka-*` command that needs a cluster.
 pub fn asked_for(arguments: &[OsString]) -> Option<Vec<String>> {
     let name = arguments.get(1)?.to_str()?;
     let words = || arguments[1..].iter().map(|word| word.to_string_lossy().into_owned()).collect();
     (is_command(name) && name != DUMP_LOG).then(words)
 }
 
-/// Runs a command to its end.
+/// Runs a command to completion and returns its exit code.
 #[expect(
     clippy::disallowed_methods,
-    reason = "a real client is no simulated run; reading standard input waits"
+    reason = "a real client is not simulated, and reading standard input blocks"
 )]
 pub fn run(words: Vec<String>) -> u8 {
     let stage = match Stage::new() {
         Ok(stage) => stage,
-        Err(error) => return super::refuse(&format!("error: no sockets can be had: {error}")),
+        Err(error) => return super::refuse(&format!("error: cannot set up sockets: {error}")),
     };
     let outside = stage.outside();
     if words[0] == READS_STDIN {
@@ -50,7 +51,7 @@ pub fn run(words: Vec<String>) -> u8 {
         std::thread::spawn(move || read_stdin(&outside));
     }
     let stop = outside.clone();
-    // Without it, ^C ends the process at once.
+    // Without a handler, ^C would kill the process immediately.
     let heard = move || {
         stop.tell(Input::Stop);
     };
@@ -58,7 +59,8 @@ pub fn run(words: Vec<String>) -> u8 {
     let terminal = std::io::stdout().is_terminal();
     let mut tell = |told: Told| {
         match told {
-            // Kafka's tools print what records hold as it is. A terminal would obey it.
+            // Kafka's tools print record contents verbatim, and a terminal would interpret any escape
+            // sequences.
             Told::Stdout(text) if terminal => out::plain(&text),
             Told::Stdout(text) => out::print(&text),
             Told::Stderr(text) => out::complain(&text),

@@ -10,7 +10,7 @@ use crate::{builtin, source};
 /// Folders of `scenarios/` with their headings, in the order of the list.
 const GROUPS: [(&str, &str); 10] = [
     ("labs", "Labs: lessons for a class"),
-    ("course", "Course: the exercises of docs/course, each marks its own result"),
+    ("course", "Course: the exercises of docs/course, each checks its own result"),
     ("anomalies", "Anomalies: what can go wrong, each with a variant that fixes it"),
     ("chaos", "Chaos: random faults, drawn from the seed"),
     ("single-faults", "Single faults: one kind of fault at a time"),

@@ -1,4 +1,4 @@
-//! `highwater run --live`: the same file on real nodes.
+//! `highwater run --live`: runs a scenario on real nodes.
 
 use std::io::IsTerminal;
 use std::path::PathBuf;
@@ -12,21 +12,21 @@ use sim::scenario::{Scenario, Sheet};
 use super::run::RunArgs;
 use super::wait;
 
-/// How `highwater run` is told to use real nodes.
+/// Options of `highwater run` for real nodes.
 #[derive(clap::Args, Debug)]
 pub struct LiveArgs {
-    /// Run it on real nodes of Highwater on this machine, in real time
+    /// Run on real Highwater nodes on this machine, in real time
     #[arg(
         long,
         conflicts_with_all = ["record", "keep_disks", "film", "html", "svg", "pcap", "trace", "verify_remedy"]
     )]
     pub live: bool,
-    /// With --live: run it on Apache Kafka's nodes. DIR is where Kafka is installed
+    /// With --live: run on Apache Kafka nodes, using the installation in DIR
     #[arg(long, value_name = "DIR", requires = "live")]
     pub kafka_home: Option<PathBuf>,
 }
 
-/// Looks whether real nodes can do what a scenario wants.
+/// Checks that real nodes support everything that the scenario uses.
 pub fn check(args: &LiveArgs, scenario: &Scenario, sheet: &Sheet) -> Result<(), String> {
     let nodes = if args.kafka_home.is_some() { NodeKind::ApacheKafka } else { NodeKind::Highwater };
     let checked = live::check(scenario, nodes, &sheet.text);

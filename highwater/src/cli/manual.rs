@@ -1,9 +1,9 @@
-//! The manual page of the command line, written from the same description as `--help`.
+//! The manual page, generated from the same definitions as `--help`.
 
 use clap::Command;
 use clap_mangen::Man;
 
-/// The page in the form that `man` reads: one page, with a section for each command.
+/// Renders one `man` page with a section for each subcommand.
 pub fn page(mut cli: Command) -> Vec<u8> {
     cli.build();
     let mut page = Vec::new();
@@ -19,11 +19,11 @@ pub fn page(mut cli: Command) -> Vec<u8> {
             page.extend(format!(".SH HIGHWATER {name}\n{about}.\n").into_bytes());
             let mut options = Vec::new();
             Man::new(command.clone()).render_options_section(&mut options)?;
-            // Within the page the options of a command have no heading of their own.
+            // The options of a subcommand get no heading of their own.
             page.extend(String::from_utf8_lossy(&options).replacen(".SH OPTIONS\n", "", 1).into_bytes());
         }
         man.render_version_section(page)
     };
-    write(&mut page).expect("memory can be written");
+    write(&mut page).expect("writing to a Vec cannot fail");
     page
 }

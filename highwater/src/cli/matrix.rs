@@ -1,4 +1,4 @@
-//! `highwater matrix`: what settings of durability cost and save, measured over many seeds.
+//! `highwater matrix`: measures the cost and benefit of durability settings over many seeds.
 
 use std::ops::ControlFlow;
 use std::path::PathBuf;
@@ -14,16 +14,16 @@ use sim::sweep::pool::{self, Ended};
 use super::sweep::{Seeds, budget, seeds};
 use super::{INTERRUPTED, UNFINISHED, apply, load, out, refuse};
 
-/// What to do if a scenario has no room for the settings.
-const FITS: &str = "\n  = help: its first topic needs \"replication_factor\" and \"config\", its producer \"config\"; copy from one that has them: highwater scenarios durability > my-own.json";
+/// Help for a scenario that lacks the keys that the settings override.
+const FITS: &str = "\n  = help: its first topic needs \"replication_factor\" and \"config\", its producer \"config\"; start from this example: highwater scenarios durability > my-own.json";
 
 /// Options of `highwater matrix`.
 #[derive(Args, Debug)]
 pub struct MatrixArgs {
-    /// What happens in each run: a scenario whose first topic one producer writes
+    /// The scenario to run; exactly one producer must write to its first topic
     #[arg(default_value = "durability")]
     pub scenario: PathBuf,
-    /// First and last seed of every combination
+    /// Range of seeds for every combination, inclusive
     #[arg(long, value_name = "A..B", value_parser = seeds, default_value = "1..100")]
     pub seeds: Seeds,
     /// Values of acks
@@ -35,22 +35,22 @@ pub struct MatrixArgs {
     /// Replication factors
     #[arg(long, value_name = "N", value_delimiter = ',', default_values = ["1", "3"], value_parser = clap::value_parser!(u32).range(1..=100))]
     pub replicas: Vec<u32>,
-    /// Whether a replica that lacks messages may be elected
+    /// Whether unclean leader elections are enabled
     #[arg(long, value_enum, value_delimiter = ',', default_values = ["no", "yes"])]
     pub unclean: Vec<YesNo>,
-    /// Whether a message is on the disk before it is acknowledged
+    /// Whether each message is flushed to disk before it is acknowledged
     #[arg(long, value_enum, value_delimiter = ',', default_values = ["no", "yes"])]
     pub flush: Vec<YesNo>,
-    /// How many runs at once; as many as there are cores unless given
+    /// Number of parallel runs [default: the number of cores]
     #[arg(long, default_value_t = 0, hide_default_value = true)]
     pub jobs: usize,
-    /// Begin no run after so much real time: 30s, 10m, 2h
+    /// Start no new run after this much real time, such as 30s, 10m or 2h
     #[arg(long, value_name = "TIME", value_parser = budget)]
     pub budget: Option<f64>,
-    /// Print one JSON document and nothing else
+    /// Print only a JSON document
     #[arg(long, conflicts_with = "markdown")]
     pub json: bool,
-    /// Print a table for a page in Markdown
+    /// Print a Markdown table
     #[arg(long)]
     pub markdown: bool,
 }
@@ -58,14 +58,14 @@ pub struct MatrixArgs {
 /// A value of `--acks`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum AcksValue {
-    /// The leader has it
+    /// Wait for the leader
     #[value(name = "1")]
     One,
-    /// All replicas in sync have it
+    /// Wait for all in-sync replicas
     All,
 }
 
-/// Yes or no.
+/// A value of `--unclean` or `--flush`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum YesNo {
     /// No
@@ -74,7 +74,7 @@ pub enum YesNo {
     Yes,
 }
 
-/// Measures every combination, and prints what was measured.
+/// Measures every combination and prints the results.
 pub fn matrix(args: &MatrixArgs) -> u8 {
     match plan(args).and_then(|(plan, cells, producer)| run(args, plan, cells, producer)) {
         Ok(code) => code,
@@ -82,7 +82,7 @@ pub fn matrix(args: &MatrixArgs) -> u8 {
     }
 }
 
-/// The runs, the cells that they belong to, and who writes.
+/// Returns the runs, the cells that they belong to, and the name of the producer.
 fn plan(args: &MatrixArgs) -> Result<(Plan, Vec<Cell>, String), String> {
     let sheet = load(&args.scenario)?;
     let producer = producer(&sheet)?;
@@ -104,15 +104,15 @@ fn plan(args: &MatrixArgs) -> Result<(Plan, Vec<Cell>, String), String> {
     }
     if cells.is_empty() {
         let why =
-            "error: nothing can be written with any of these: every --min-isr is above every --replicas";
-        return Err(format!("{why}\n  = help: give a lower --min-isr, or a higher --replicas"));
+            "error: no combination allows writes: every --min-isr is greater than every --replicas";
+        return Err(format!("{why}\n  = help: use a lower --min-isr or a higher --replicas"));
     }
     let scenario = args.scenario.display().to_string();
     let plan = Plan { scenario, seeds: args.seeds.ends(), cases, shard: (1, 1), of: sheet.mark(&[]) };
     Ok((plan, cells, producer))
 }
 
-/// The only producer of the first topic.
+/// Returns the name of the only producer that writes to the first topic.
 fn producer(sheet: &Sheet) -> Result<String, String> {
     let scenario = sheet.variant(None).map_err(|e| e.to_string())?;
     let first = scenario.topics.first().map(|topic| topic.name.as_str());
@@ -121,7 +121,7 @@ fn producer(sheet: &Sheet) -> Result<String, String> {
     match (all.next(), all.next()) {
         (Some(one), None) => Ok(one.name.clone()),
         _ => Err(format!(
-            "error: {}: expected exactly one producer that writes to the first topic\n  = help: copy from one that has it: highwater scenarios durability > my-own.json",
+            "error: {}: expected exactly one producer that writes to the first topic\n  = help: start from this example: highwater scenarios durability > my-own.json",
             sheet.path.display()
         )),
     }

@@ -1,8 +1,8 @@
-//! The command line of `highwater`: what it takes, what it prints, how it exits.
+//! The `highwater` command line: arguments, output and exit codes.
 //!
-//! Exit codes: 0 everything held; 1 an expectation did not; 2 bad usage or a scenario that cannot be read; 3 something
-//! was found that the scenario does not allow; 4 the cluster did not converge; 5 the run is not deterministic; 6 a node
-//! stopped on an assertion; 7 a sweep ended before all of its runs were made; 130 interrupted.
+//! Exit codes: 0 pass; 1 an expectation failed; 2 bad usage or an invalid scenario; 3 a violation that the
+//! scenario does not allow; 4 the cluster did not converge; 5 the run is not deterministic; 6 a node stopped
+//! on an assertion; 7 a sweep ended before all of its runs were complete; 130 interrupted.
 
 mod broker;
 mod changes;
@@ -43,11 +43,11 @@ use sim::scenario::{self, LoadError, Scenario, Sheet};
 
 use crate::source;
 
-/// Bad usage, or a file that cannot be read or written.
+/// Exit code for bad usage, or a file that cannot be read or written.
 pub const USAGE: u8 = 2;
-/// A sweep ended before all of its runs were made.
+/// Exit code for a sweep that ended before all of its runs were complete.
 pub const UNFINISHED: u8 = 7;
-/// Interrupted; what was done is printed.
+/// Exit code after ^C; the results so far are printed.
 pub const INTERRUPTED: u8 = 130;
 
 /// A Kafka cluster that you can break on purpose, and get the very same break back from a seed.
@@ -62,32 +62,32 @@ struct Cli {
 enum Command {
     /// Run a scenario once and show what happened
     Run(run::RunArgs),
-    /// Run a recorded run again and compare, step by step
+    /// Replay a recorded run and compare it with the record
     Replay(replay::ReplayArgs),
-    /// Run a scenario over many seeds, all its variants
+    /// Run a scenario and all its variants over many seeds
     Sweep(sweep::SweepArgs),
-    /// Measure what settings of durability cost and save, over many seeds
+    /// Measure the cost and benefit of durability settings over many seeds
     Matrix(matrix::MatrixArgs),
-    /// Draw a whole scenario from each seed, run it, and tell what went wrong
+    /// Generate and run a random scenario for each seed, and report failures
     Explore(explore::ExploreArgs),
-    /// Look for the anomalies of Jepsen's Kafka workload in a history from elsewhere
+    /// Check an external history for the anomalies of Jepsen's Kafka workload
     Check(check::CheckArgs),
-    /// Make a scenario of a few fixed steps out of a run that went wrong
+    /// Reduce a failed run to a scenario of a few fixed steps
     Shrink(shrink::ShrinkArgs),
     /// Run a real cluster on this machine, for any Kafka client
     Up(up::UpArgs),
-    /// Kill, stop, start, pause or resume nodes of a cluster that `up` runs
+    /// Kill, stop, start, pause or resume nodes of a cluster started with `up`
     Ctl(up::CtlArgs),
     /// Run one node from Kafka's server.properties
     Broker(broker::BrokerArgs),
     /// Format the log directories of a node, as kafka-storage does
     #[command(subcommand)]
     Storage(broker::StorageCommand),
-    /// A prompt on the lab host of a cluster in virtual time: type the commands of a lab sheet
+    /// Open a shell on a simulated cluster and run the commands of a lab sheet
     Shell(shell::ShellArgs),
-    /// Mark a session that the shell has saved by an exercise: what was reached, and what was not
+    /// Grade a saved shell session against an exercise
     Grade(grade::GradeArgs),
-    /// List the scenarios that come with Highwater, or print one to copy from
+    /// List the built-in scenarios, or print one
     Scenarios {
         /// The scenario to print
         name: Option<String>,
@@ -95,29 +95,29 @@ enum Command {
         #[arg(long, conflicts_with = "name")]
         all: bool,
     },
-    /// Write runs as one HTML page that opens in a browser, without a network
+    /// Write runs to a single HTML page that works offline
     Page(page::PageArgs),
-    /// Write a first scenario of your own
+    /// Create a starter scenario
     New(new::NewArgs),
-    /// Make a scenario of a docker-compose.yml or of server.properties files
+    /// Convert a docker-compose.yml or server.properties files to a scenario
     Import(import::ImportArgs),
     /// Print the JSON Schema of scenario files, for editors
     Schema {
-        /// Print a page for people instead, with a table for each object
+        /// Print a Markdown reference instead, with a table for each object
         #[arg(long)]
         markdown: bool,
     },
-    /// Print what a shell needs to complete commands and options
+    /// Print a shell completion script
     Completions {
-        /// Which shell
+        /// The shell to generate completions for
         shell: clap_complete::Shell,
     },
     /// Print the manual page, for `man -l -`
     Man,
-    /// Say what is in a log segment, an index or a snapshot, as Kafka's tool of that name does
+    /// Dump a log segment, index or snapshot, like Kafka's tool of the same name
     #[command(name = "kafka-dump-log", disable_help_flag = true)]
     KafkaDumpLog {
-        /// The tool's own options
+        /// Options of kafka-dump-log
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         args: Vec<String>,
     },
@@ -131,20 +131,20 @@ const GUIDE: &str = "\
 Highwater: a Kafka cluster that you can break on purpose, and get the very same
 break back from a seed.
 
-Begin with a lab:
+Start with a lab:
 
   highwater run kill-broker-1
 
 Then:
 
-  highwater shell                                  a prompt for your lab sheet
-  highwater scenarios                              what else there is
-  highwater new                                    a first scenario of your own
-  highwater run kill-broker-1 --seed 7             the same run, each time
+  highwater shell                                  a shell for your lab sheet
+  highwater scenarios                              list the built-in scenarios
+  highwater new                                    create a starter scenario
+  highwater run kill-broker-1 --seed 7             the same run every time
   highwater sweep kill-broker-1 --seeds 1..100     the same lab a hundred times
-  highwater run my-own.json                        a scenario of your own
+  highwater run my-own.json                        run your own scenario
   highwater up                                     a real Kafka cluster
-  highwater --help                                 everything
+  highwater --help                                 all commands
 ";
 
 /// Runs the command line of this process.
@@ -189,11 +189,12 @@ pub fn main() -> ExitCode {
         Some(Command::Man) => print(&String::from_utf8_lossy(&manual::page(Cli::command()))),
         Some(Command::Schema { markdown: true }) => print(&scenario::reference::markdown()),
         Some(Command::Schema { markdown: false }) => {
-            print(&(serde_json::to_string_pretty(&scenario::format::schema()).expect("plain JSON") + "\n"))
+            print(&(serde_json::to_string_pretty(&scenario::format::schema()).expect("a JSON value always serializes") + "\n"))
         }
         Some(Command::KafkaDumpLog { args }) => {
             let (printed, code) = sim::tools::dump_log(&args);
-            // Kafka's tool prints what records hold as it is. A terminal would obey it.
+            // Kafka's tool prints record contents verbatim, and a terminal would interpret any escape
+            // sequences.
             if std::io::stdout().is_terminal() {
                 out::plain(&printed)
             } else {
@@ -205,19 +206,19 @@ pub fn main() -> ExitCode {
     ExitCode::from(out::end(code))
 }
 
-/// Prints a text that holds nothing from files.
+/// Prints trusted text without sanitizing it, and returns exit code 0.
 fn print(text: &str) -> u8 {
     out::print(text);
     0
 }
 
-/// Says on standard error why nothing was run.
+/// Prints why nothing was run to standard error, and returns the usage exit code.
 fn refuse(why: &str) -> u8 {
     out::tell(why);
     USAGE
 }
 
-/// Reads a scenario: a file, or the name of one that comes with Highwater.
+/// Loads a scenario from a file or by its built-in name.
 fn load(path: &Path) -> Result<Sheet, String> {
     let result = match scenario::load(path) {
         Err(LoadError::Unreadable { .. }) if !path.exists() => match source::by_name(&path.to_string_lossy())
@@ -245,7 +246,7 @@ fn apply(
 
 fn unknown(path: &Path) -> String {
     format!(
-        "error: {}: there is no such file, and no such scenario comes with Highwater\n  = help: {}",
+        "error: {}: there is no such file or built-in scenario\n  = help: {}",
         path.display(),
         source::help_for_unknown(path)
     )

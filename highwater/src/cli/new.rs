@@ -1,4 +1,4 @@
-//! `highwater new`: a first scenario of one's own, from three answers.
+//! `highwater new`: creates a starter scenario from three choices.
 
 use std::fmt::Write as _;
 use std::fs::OpenOptions;
@@ -16,43 +16,43 @@ pub struct NewArgs {
     /// The file to write
     #[arg(default_value = "my-scenario.json")]
     pub file: PathBuf,
-    /// How many brokers the cluster has [asked for, or 3]
+    /// Number of brokers [default: prompt, or 3]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(2..=20))]
     pub brokers: Option<u8>,
-    /// How many controllers it has: 1, 3 or 5 [asked for, or 1]
+    /// Number of controllers: 1, 3 or 5 [default: prompt, or 1]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=5))]
     pub controllers: Option<u8>,
-    /// What happens to the broker that leads the partition [asked for, or kill]
+    /// The fault to inject into the partition's leader [default: prompt, or kill]
     #[arg(long, value_enum)]
     pub fault: Option<Fault>,
 }
 
-/// What can happen to a broker.
+/// A value of `--fault`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Fault {
-    /// The process ends at once (kill -9)
+    /// Kill the process (kill -9)
     Kill,
-    /// The broker shuts down in order (SIGTERM)
+    /// Shut the broker down gracefully (SIGTERM)
     Stop,
-    /// The machine loses its power, and what was not yet on disk
+    /// Cut the power, losing data that is not yet on disk
     PowerOff,
-    /// The process stands still for a while (SIGSTOP)
+    /// Freeze the process for a while (SIGSTOP)
     Pause,
 }
 
 impl Fault {
-    /// The step that does it, the step that undoes it, and what people say.
+    /// Returns the verb that injects the fault, the verb that heals it, and a phrase for the title.
     fn words(self) -> (&'static str, &'static str, &'static str) {
         match self {
             Fault::Kill => ("kill", "start", "is killed"),
             Fault::Stop => ("stop", "start", "is shut down"),
-            Fault::PowerOff => ("power_off", "start", "loses its power"),
-            Fault::Pause => ("pause", "resume", "stands still"),
+            Fault::PowerOff => ("power_off", "start", "loses power"),
+            Fault::Pause => ("pause", "resume", "is paused"),
         }
     }
 }
 
-/// Writes the scenario. A file that is there already stays as it is.
+/// Writes the scenario. An existing file is not overwritten.
 pub fn new(args: &NewArgs) -> u8 {
     let (brokers, controllers, fault) = match answers(args) {
         Ok(answers) => answers,
@@ -64,22 +64,22 @@ pub fn new(args: &NewArgs) -> u8 {
         Ok(()) => {
             let file = file_word(&args.file);
             out::plain(&format!(
-                "{} is written. Run it, change it, run it again:\n\n  highwater run {file} --seed 1\n",
+                "Wrote {}. Run it, edit it and run it again:\n\n  highwater run {file} --seed 1\n",
                 args.file.display()
             ));
             0
         }
         Err(e) => {
             let (why, help) = match e.kind() {
-                ErrorKind::AlreadyExists => ("this file is there already".to_owned(), "name another file"),
-                _ => (format!("it cannot be written: {e}"), "name a file in a folder that is there"),
+                ErrorKind::AlreadyExists => ("this file already exists".to_owned(), "choose another file"),
+                _ => (format!("it cannot be written: {e}"), "choose a file in an existing directory"),
             };
             refuse(&format!("error: {}: {why}\n  = help: {help}", args.file.display()))
         }
     }
 }
 
-/// Brokers, controllers, and what happens to the leader.
+/// Returns the number of brokers, the number of controllers, and the fault.
 fn answers(args: &NewArgs) -> Result<(u8, u8, Fault), String> {
     let brokers = answer("How many brokers? [3] ", args.brokers, 3, |text| within(text, 2, 20))?;
     let controllers = answer("How many controllers? [1] ", args.controllers, 1, |text| within(text, 1, 5))?;
@@ -97,7 +97,8 @@ fn within(text: &str, least: u8, most: u8) -> Result<u8, String> {
     number.ok_or_else(|| format!("expected a number from {least} to {most}"))
 }
 
-/// What the command line says; else what somebody at a terminal answers; else the usual.
+/// Returns the value from the command line. Without one, prompts on a terminal and otherwise uses the
+/// default.
 fn answer<T>(
     question: &str,
     given: Option<T>,
@@ -113,7 +114,7 @@ fn answer<T>(
         let mut line = String::new();
         let read_bytes = io::stdin().lock().read_line(&mut line).map_err(|e| format!("error: {e}"))?;
         match line.trim() {
-            "" if read_bytes == 0 => return Err("error: no answer, and nothing was written".to_owned()),
+            "" if read_bytes == 0 => return Err("error: input ended before an answer; nothing was written".to_owned()),
             "" => return Ok(usual),
             text => match read(text) {
                 Ok(answer) => return Ok(answer),
@@ -123,7 +124,7 @@ fn answer<T>(
     }
 }
 
-/// The text of the scenario.
+/// Returns the text of the scenario file.
 fn scenario(brokers: u8, controllers: u8, fault: Fault) -> String {
     let (does, undoes, said) = fault.words();
     let replicas = brokers.min(3);
@@ -133,7 +134,7 @@ fn scenario(brokers: u8, controllers: u8, fault: Fault) -> String {
         text,
         r#"{{
   "title": "The leader of orders-0 {said}",
-  "about": "Who leads then, how long does it take, and is any message lost?",
+  "about": "Which broker takes over, how long does it take, and is any message lost?",
 
   "cluster": {{ "brokers": {brokers}, "controllers": {controllers} }},
   "topics": [
@@ -177,8 +178,8 @@ mod tests {
                 let text = scenario(brokers, controllers, *fault);
                 let sheet =
                     sim::scenario::parse(Path::new("my.json"), text).unwrap_or_else(|e| panic!("{e}"));
-                let sheet = sheet.variant(None).expect("the sheet as it stands");
-                let report = runner::run(&sheet, &RunOptions::of_seed(1)).expect("it runs").report;
+                let sheet = sheet.variant(None).expect("the base variant is valid");
+                let report = runner::run(&sheet, &RunOptions::of_seed(1)).expect("the scenario runs").report;
                 assert_eq!(report.verdict, reports::Verdict::Pass, "{brokers} {fault:?}: {:?}", report.why);
             }
         }

@@ -1,7 +1,7 @@
-//! Standard output and standard error: what is printed for people, for programs and for CI systems.
+//! Writing to standard output and standard error.
 //!
-//! A reader that went away (`| head`) is no error. Anything else that keeps output from being written is told at the end,
-//! and an exit code says so: a result that nobody can read did not arrive.
+//! A closed pipe (`| head`) is not an error. Any other write failure is reported at the end with a nonzero
+//! exit code, because the result was lost.
 
 use std::io::{ErrorKind, Write};
 use std::sync::OnceLock;
@@ -14,19 +14,19 @@ use super::USAGE;
 static GONE: AtomicBool = AtomicBool::new(false);
 static FAILED: OnceLock<String> = OnceLock::new();
 
-/// Whether nobody will read what is printed from now on.
+/// True once standard output can no longer be written.
 pub fn closed() -> bool {
     GONE.load(Ordering::Relaxed) || FAILED.get().is_some()
 }
 
-/// Columns of a page for people: those of the terminal, within reason.
+/// Returns the terminal's width in columns, clamped to a readable range.
 pub fn width() -> usize {
     let terminal = terminal_size::terminal_size_of(std::io::stdout());
     terminal.map_or(reports::terminal::WIDTH, |(columns, _)| usize::from(columns.0).clamp(60, 160))
 }
 
 fn write(out: &mut dyn Write, text: &str) {
-    // Flushed: what is still in a buffer when the process ends fails unseen.
+    // Flush now: a failure to write buffered data at exit would go unnoticed.
     if let Err(e) = out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
         match e.kind() {
             ErrorKind::BrokenPipe => GONE.store(true, Ordering::Relaxed),
@@ -35,37 +35,38 @@ fn write(out: &mut dyn Write, text: &str) {
     }
 }
 
-/// Prints a text as it is.
+/// Prints text verbatim.
 pub fn print(text: &str) {
     write(&mut std::io::stdout(), text);
 }
 
-/// Prints JSON. GitHub's runner would find its old commands inside a text as well.
+/// Prints JSON. `##[` is escaped because GitHub's runner recognizes its legacy commands anywhere in a line.
 pub fn json(text: &str) {
     print(&text.replace("##[", "##\\u005b"));
 }
 
-/// Prints a page for people, whose styles are dropped where nobody would see them.
+/// Prints styled text. The styles are stripped if standard output does not support them.
 pub fn page(text: &str) {
     write(&mut anstream::stdout(), &unheard(text));
 }
 
-/// Prints a page without styles: whatever in it is not text is shown.
+/// Prints untrusted text, making control characters visible.
 pub fn plain(text: &str) {
     page(&shown(text));
 }
 
-/// Says something on standard error, as a line of its own.
+/// Prints a line to standard error.
 pub fn tell(text: &str) {
     complain(&format!("{}\n", text.trim_end()));
 }
 
-/// Prints a text on standard error with all its spaces and ends of lines. If that cannot be written, nobody can be told.
+/// Prints text to standard error with its whitespace unchanged. Write errors are ignored, since they cannot
+/// be reported.
 pub fn complain(text: &str) {
     let _ = anstream::stderr().write_all(unheard(text).as_bytes());
 }
 
-/// The exit code, once everything is printed.
+/// Returns the final exit code, after reporting any failure to write standard output.
 pub fn end(code: u8) -> u8 {
     match FAILED.get() {
         None => code,

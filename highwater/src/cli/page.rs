@@ -1,4 +1,4 @@
-//! `highwater page`: scenarios as one HTML file that is sent around, and opens without a network.
+//! `highwater page`: writes scenarios to a single HTML file that can be shared and opened offline.
 
 use std::path::{Path, PathBuf};
 
@@ -8,7 +8,7 @@ use super::{files, film, load, out, refuse};
 use sim::explain;
 use sim::runner::{self, RunOptions};
 
-/// What a class begins with.
+/// The labs that are included by default.
 const LABS: [&str; 8] = [
     "kill-broker-1",
     "min-isr",
@@ -23,7 +23,7 @@ const LABS: [&str; 8] = [
 /// Options of `highwater page`.
 #[derive(Args, Debug)]
 pub struct PageArgs {
-    /// Scenario files, or names of scenarios that come with Highwater [default: eight labs]
+    /// Scenario files or names of built-in scenarios [default: eight labs]
     pub scenarios: Vec<PathBuf>,
     /// The file to write
     #[arg(long, value_name = "FILE", default_value = "highwater.html")]
@@ -31,10 +31,10 @@ pub struct PageArgs {
     /// The seed of all runs
     #[arg(long, default_value_t = 7)]
     pub seed: u64,
-    /// The simulator as WebAssembly, which page/build-wasm makes [default: that of this program, if it has one]
+    /// The WebAssembly simulator built by page/build-wasm [default: the embedded one, if any]
     #[arg(long, value_name = "FILE")]
     pub simulator: Option<PathBuf>,
-    /// Leave the simulator out: a small page that shows the runs, and in which nobody can change them
+    /// Omit the simulator: the page is smaller and shows the runs, but cannot modify them
     #[arg(long, conflicts_with = "simulator")]
     pub films_only: bool,
 }
@@ -46,8 +46,8 @@ pub fn page(args: &PageArgs) -> u8 {
             out::plain(&format!("{}: {} kB. Open it in a browser.\n", args.out.display(), bytes / 1000));
             if !args.films_only && args.simulator.is_none() && ::page::SIMULATOR.is_none() {
                 out::plain(
-                    "It shows the runs, and nobody can change them in it: this program was built without the simulator. \
-                     page/build-wasm makes it, and --simulator takes it.\n",
+                    "The page shows the runs but cannot modify them, because this binary was built without the simulator. \
+                     Build it with page/build-wasm and pass it with --simulator.\n",
                 );
             }
             0
@@ -64,7 +64,7 @@ fn made(args: &PageArgs) -> Result<String, String> {
     let module = args.simulator.as_ref().map(|path| {
         let bytes = std::fs::read(path);
         bytes.map_err(|why| {
-            format!("error: --simulator {}: {why}\n  = help: page/build-wasm makes it", path.display())
+            format!("error: --simulator {}: {why}\n  = help: build it with page/build-wasm", path.display())
         })
     });
     let module = module.transpose()?;
@@ -74,7 +74,7 @@ fn made(args: &PageArgs) -> Result<String, String> {
     Ok(::page::page(&films, simulator))
 }
 
-/// The film of one run, with the reasons for what was found.
+/// Runs a scenario and returns its film, including explanations of any violations.
 fn filmed(path: &Path, seed: u64) -> Result<String, String> {
     let sheet = load(path)?;
     let scenario = sheet.variant(None).map_err(|why| why.to_string())?;

@@ -1,4 +1,4 @@
-//! `highwater sweep --html`: the first runs that failed are run again, each for a page that shows it.
+//! `highwater sweep --html`: repeats the first failed runs and writes an HTML page for each.
 
 use std::path::{Path, PathBuf};
 
@@ -14,30 +14,31 @@ use wire::sorted::SortedSet;
 
 use super::{apply, film};
 
-/// People attach pages to mails and issues, and CI systems keep them for months.
+/// Size above which a page omits its frames. Pages are attached to mails and issues, and CI systems keep them
+/// for months.
 const MOST_BYTES: usize = 1_000_000;
 
-/// A run that failed, and its page.
+/// A failed run and its page.
 pub struct Page {
     seed: u64,
     case: usize,
-    /// The command that shows the run again: how reports know it.
+    /// The command that reproduces the run, which also identifies it in reports.
     reproduce: String,
-    /// Its file, or why there is none.
+    /// The path of the page, or the reason why there is none.
     file: Result<PathBuf, String>,
 }
 
-/// Makes the folder for the pages. It is there even if there are none: CI systems upload it in any case.
+/// Creates the directory for the pages, even if it stays empty: CI systems upload it unconditionally.
 pub fn prepare(folder: &Path) -> Result<(), String> {
     std::fs::create_dir_all(folder).map_err(|why| {
         format!(
-            "error: --html {}: {why}\n  = help: name a new folder, or one for such pages",
+            "error: --html {}: {why}\n  = help: choose a new directory, or one that is used for these pages",
             folder.display()
         )
     })
 }
 
-/// Writes pages for so many of the runs that failed, those of the lowest seeds.
+/// Writes pages for at most `limit` failed runs, starting with the lowest seed.
 pub fn write(
     folder: &Path,
     most: usize,
@@ -60,7 +61,7 @@ pub fn write(
             RunOptions { film: true, reproduce: reproduce.clone(), ..RunOptions::of_seed(line.seed) };
         let told = |why: RunError| format!("error: seed {}: {why}", line.seed);
         let file = match runner::run(&scenario, &options) {
-            Err(RunError::Crash(_)) => Err("a run that ends at an assertion has no film".to_owned()),
+            Err(RunError::Crash(_)) => Err("a run that stops on an assertion has no film".to_owned()),
             Err(why) => return Err(told(why)),
             Ok(mut outcome) => {
                 let (findings, report) = (&outcome.findings, &mut outcome.report);
@@ -75,7 +76,7 @@ pub fn write(
     failing.map(page).collect()
 }
 
-/// The page of a run. That of a long one goes without its frames, which are half of a film.
+/// Renders the page of a run. If it is too large, the frames, which make up half of a film, are omitted.
 fn small(
     scenario: &sim::scenario::Scenario,
     text: &str,
@@ -93,7 +94,7 @@ fn small(
     Ok(::page::page(&[&film::text(scenario, text, set, outcome)?], None))
 }
 
-/// `orders-seed-17.html`; in a sweep of several cases with the name of its case.
+/// Returns a file name such as `orders-seed-17.html`, with the name of the case if the sweep has several.
 fn name(plan: &Plan, line: &Line, taken: &mut SortedSet<String>) -> String {
     let case = &plan.cases[line.case];
     let plain = |text: &str| {
@@ -117,7 +118,7 @@ impl Page {
         self.file.as_ref().map_or_else(|why| format!("no page: {why}"), |file| file.display().to_string())
     }
 
-    /// Its entry in the JSON document.
+    /// Returns the page's entry in the JSON document.
     pub fn to_json(&self, plan: &Plan) -> Value {
         let case = &plan.cases[self.case];
         let file = self.file.as_ref().ok().map(|file| file.display().to_string());
@@ -125,7 +126,7 @@ impl Page {
     }
 }
 
-/// What is printed of the pages.
+/// Renders the list of pages for the terminal.
 pub fn list(pages: &[Page]) -> String {
     if pages.is_empty() {
         return String::new();
@@ -134,7 +135,7 @@ pub fn list(pages: &[Page]) -> String {
     format!("\npages for a browser\n{rows}")
 }
 
-/// Names the pages in what CI systems read, beside the failures that they show.
+/// Adds the path of each page to the corresponding failure in the CI report.
 pub fn mention(pages: &[Page], suite: &mut Suite) {
     for case in &mut suite.cases {
         let Outcome::Failed(failures) = &mut case.outcome else { continue };

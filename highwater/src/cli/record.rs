@@ -1,32 +1,29 @@
-//! The record of a run: what it takes to run it again, and what the digest was on the way.
+//! The record of a run: everything needed to repeat it, and checkpoints of its digest.
 //!
-//! A text file, a JSON value a line, each behind the CRC-32C of its line: a byte that was changed is found with its
-//! line. `highwater replay` runs it again and says where the two part.
+//! A record is a text file with one JSON value per line, each preceded by its CRC-32C so that corruption can
+//! be traced to a line. `highwater replay` repeats the run and reports where it diverges.
 
 use serde_json::{Value, json};
 
 use sim::world::digest::{Checkpoint, DigestTrail};
 use sim::world::time::SimTime;
 
-/// Raised when the format changes.
+/// Version of the file format.
 const FORMAT: u64 = 1;
 
-/// What is in a record.
+/// The contents of a record file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
-    /// Which build of Highwater wrote it.
+    /// The build of Highwater that wrote the record.
     pub build: String,
     /// The scenario's path as the user wrote it.
     pub path: String,
-    /// The scenario's text.
     pub text: String,
-    /// The variant.
     pub variant: Option<String>,
     /// `POINTER=VALUE`, in order.
     pub overrides: Vec<String>,
-    /// The seed.
     pub seed: u64,
-    /// The digest, and its running values on the way.
+    /// The final digest and its intermediate checkpoints.
     pub trail: DigestTrail,
 }
 
@@ -39,7 +36,7 @@ pub fn build() -> String {
 }
 
 impl Record {
-    /// The file's text.
+    /// Serializes the record.
     pub fn to_text(&self) -> String {
         let mut text = String::new();
         let mut line = |value: Value| {
@@ -57,10 +54,10 @@ impl Record {
         text
     }
 
-    /// Reads a file's text. An error names the line.
+    /// Parses a record. Errors include the line number.
     pub fn parse(text: &str) -> Result<Record, String> {
         let mut lines = Vec::new();
-        // An editor may have put empty lines behind it.
+        // An editor may have appended blank lines.
         let (text, behind) = text.split_at(text.trim_end().len());
         for (i, line) in text.lines().enumerate() {
             let number = i + 1;
@@ -74,10 +71,10 @@ impl Record {
             );
         }
         if !behind.contains('\n') {
-            return Err(format!("line {} has no end: the record is cut off", lines.len()));
+            return Err(format!("line {} is incomplete: the record is truncated", lines.len()));
         }
         let [head, scenario, checkpoints @ .., end] = lines.as_slice() else {
-            return Err("it has fewer than three lines: the record is cut off".to_owned());
+            return Err("it has fewer than three lines: the record is truncated".to_owned());
         };
         if head["highwater_record"] != FORMAT {
             return Err(format!("line 1: expected a record of format {FORMAT}"));

@@ -1,4 +1,4 @@
-//! `highwater replay`: a recorded run again, compared on the way.
+//! `highwater replay`: repeats a recorded run and compares the digests.
 
 use std::path::{Path, PathBuf};
 
@@ -12,15 +12,15 @@ use sim::{scenario, text};
 /// Options of `highwater replay`.
 #[derive(Args, Debug)]
 pub struct ReplayArgs {
-    /// A record, as `highwater run --record` writes it
+    /// A record written by `highwater run --record`
     pub record: PathBuf,
-    /// Print one JSON document and nothing else
+    /// Print only a JSON document
     #[arg(long)]
     pub json: bool,
 }
 
-/// What to do about a record that cannot be read.
-const REMEDY: &str = "  = help: write it again: `highwater run SCENARIO --seed N --record FILE` with the scenario and seed it was made from";
+/// Help for a record that cannot be read.
+const REMEDY: &str = "  = help: record the run again: `highwater run SCENARIO --seed N --record FILE` with the original scenario and seed";
 
 /// Reads a record. An error names the file, the line and the remedy.
 pub fn read(path: &Path) -> Result<Record, String> {
@@ -40,7 +40,7 @@ pub fn replay(args: &ReplayArgs) -> u8 {
     let same_build = build == record.build;
     if !same_build {
         super::out::tell(&format!(
-            "Another build wrote this record. Its scenario and seed are played again.\n  record: {}\n  now:    {build}",
+            "Another build wrote this record. Running its scenario and seed with this build.\n  record: {}\n  now:    {build}",
             record.build
         ));
     }
@@ -66,14 +66,14 @@ pub fn replay(args: &ReplayArgs) -> u8 {
             None => String::new(),
         };
         outcome.report.verdict = Verdict::Nondeterministic;
-        outcome.report.why = Some(format!("The digest of the record is {}. {place}", record.trail.end));
+        outcome.report.why = Some(format!("The recorded digest is {}. {place}", record.trail.end));
     }
     show(&outcome.report, args.json);
     if !args.json && !differs {
-        super::out::tell("the same digest as the record");
+        super::out::tell("the digest matches the record");
     } else if !args.json && !same_build {
         super::out::tell(&format!(
-            "The record of another build has the digest {}.\nThe verdict above is that of this run.",
+            "The other build recorded the digest {}.\nThe verdict above applies to this run.",
             record.trail.end
         ));
     }

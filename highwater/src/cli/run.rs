@@ -1,4 +1,4 @@
-//! `highwater run`: one run, its report, its record.
+//! `highwater run`: runs a scenario once, prints the report and writes the requested files.
 
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
@@ -22,50 +22,51 @@ use sim::text::file_word;
 /// Options of `highwater run`.
 #[derive(Args, Debug)]
 pub struct RunArgs {
-    /// A scenario file, or the name of one that comes with Highwater
+    /// A scenario file or the name of a built-in scenario
     pub scenario: PathBuf,
-    /// The seed; drawn from the operating system and printed unless given
+    /// The seed [default: random, and printed]
     #[arg(long)]
     pub seed: Option<u64>,
-    /// One of the scenario's variants
+    /// Run this variant of the scenario
     #[arg(long)]
     pub variant: Option<String>,
     #[command(flatten)]
     pub changes: Changes,
-    /// Print one JSON document and nothing else
+    /// Print only a JSON document
     #[arg(long)]
     pub json: bool,
     /// Write a record of the run, for `highwater replay`
     #[arg(long, value_name = "FILE")]
     pub record: Option<PathBuf>,
-    /// Write the nodes' disks as they are at the end into this directory, which is new or empty
+    /// Write the final state of the nodes' disks to this directory, which must be new or empty
     #[arg(long, value_name = "DIR")]
     pub keep_disks: Option<PathBuf>,
-    /// Write the clients' history in the form that Jepsen's Kafka checker and `highwater check` read
+    /// Write the client history in EDN, for Jepsen's Kafka checker or `highwater check`
     #[arg(long, value_name = "FILE")]
     pub edn: Option<PathBuf>,
-    /// Write a film of the run: all that happened, as JSON; compressed if the name ends in .gz
+    /// Write a film of the run: all events as JSON, compressed if the name ends in .gz
     #[arg(long, value_name = "FILE")]
     pub film: Option<PathBuf>,
-    /// Write the run as a page for a browser: one file, which needs no network
+    /// Write the run as a single HTML page that works offline
     #[arg(long, value_name = "FILE")]
     pub html: Option<PathBuf>,
-    /// Write a picture for slides and papers (SVG)
+    /// Write an SVG picture for slides and papers
     #[arg(long, value_name = "FILE")]
     pub svg: Option<PathBuf>,
-    /// What the picture shows: orders-0 for who is in sync, logs:orders-0 for what the logs hold, group:billing for who reads [default: what tells most]
+    /// What the picture shows: orders-0 for the ISR, logs:orders-0 for the replicas' logs, group:billing for
+    /// a group's assignments [default: the most informative]
     #[arg(long, value_name = "WHAT", requires = "svg", value_parser = svg::of)]
     pub svg_of: Option<svg::Of>,
-    /// The moment of the picture, such as 19.3s [default: its turning point]
+    /// The time that the picture shows, such as 19.3s [default: the turning point of the run]
     #[arg(long, value_name = "TIME", requires = "svg", value_parser = svg::moment)]
     pub svg_at: Option<i64>,
-    /// Write Kafka's requests and answers as Wireshark reads them (pcapng)
+    /// Write Kafka's requests and responses as a capture for Wireshark (pcapng)
     #[arg(long, value_name = "FILE")]
     pub pcap: Option<PathBuf>,
-    /// Write one line for each item of the digest into this file
+    /// Write one line for each item of the digest to this file
     #[arg(long, value_name = "FILE")]
     pub trace: Option<PathBuf>,
-    /// Try what would have prevented each violation: run the same seed again with it
+    /// Verify the suggested remedy for each violation by running the same seed with it
     #[arg(long)]
     pub verify_remedy: bool,
     #[command(flatten)]
@@ -132,7 +133,7 @@ pub fn run(args: &RunArgs) -> u8 {
     told(args, &sheet.path, &outcome.report)
 }
 
-/// Tells a report to people or programs, and to CI systems.
+/// Prints the report, writes the CI output, and returns the exit code.
 fn told(args: &RunArgs, path: &Path, report: &RunReport) -> u8 {
     show(report, args.json);
     if args.ci.any() {
@@ -144,7 +145,7 @@ fn told(args: &RunArgs, path: &Path, report: &RunReport) -> u8 {
     report.verdict.exit_code()
 }
 
-/// The run, and why it found what it found.
+/// Runs the scenario and adds explanations of any violations to the report.
 fn explained(args: &RunArgs, scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunError> {
     let mut outcome = runner::run(scenario, options)?;
     if outcome.report.verdict != Verdict::Interrupted {
@@ -154,7 +155,7 @@ fn explained(args: &RunArgs, scenario: &Scenario, options: &RunOptions) -> Resul
     Ok(outcome)
 }
 
-/// Looks at the places where the run is to write, before it begins.
+/// Validates the output paths before the run starts.
 fn places(args: &RunArgs, mark: &str) -> Result<(), String> {
     let writes = [
         ("--record", args.record.as_ref()),
@@ -171,7 +172,7 @@ fn places(args: &RunArgs, mark: &str) -> Result<(), String> {
     args.keep_disks.as_ref().map_or(Ok(()), |dir| files::check_disks(dir, mark))
 }
 
-/// The line that reproduces a run.
+/// Returns the command that reproduces a run.
 fn reproduce(args: &RunArgs, seed: u64) -> String {
     let mut line = format!("highwater run {} --seed {seed}", file_word(&args.scenario));
     line += &source::arguments(args.variant.as_deref(), &args.changes.overrides, &args.changes.mutants);
@@ -184,7 +185,7 @@ fn reproduce(args: &RunArgs, seed: u64) -> String {
     line
 }
 
-/// What is said before a run: the seed, and what is not at its default.
+/// Prints the seed and all options that differ from their defaults.
 fn announce(scenario: &Scenario, seed: u64) {
     let variant = scenario.variant.as_ref().map_or(String::new(), |v| format!(", variant {v}"));
     let mut page = format!("seed {seed}{variant}\n");
@@ -221,10 +222,10 @@ fn write_files(args: &RunArgs, text: &str, overrides: Vec<String>, outcome: &Out
     Ok(())
 }
 
-/// Prints a report: one JSON document, or the page.
+/// Prints a report as JSON or for the terminal.
 pub fn show(report: &RunReport, json: bool) {
     if json {
-        let text = serde_json::to_string(&reports::json::document(report)).expect("plain JSON");
+        let text = serde_json::to_string(&reports::json::document(report)).expect("a JSON value always serializes");
         out::json(&(text + "\n"));
     } else {
         out::page(&reports::terminal::render_in(report, out::width()));

@@ -27,84 +27,85 @@ use sim::text::word;
 /// Options of `highwater sweep`.
 #[derive(Args, Debug)]
 pub struct SweepArgs {
-    /// A scenario file, or the name of one that comes with Highwater
+    /// A scenario file or the name of a built-in scenario
     pub scenario: PathBuf,
-    /// First and last seed: 1..1000 is a thousand of them
+    /// Range of seeds, inclusive: 1..1000 is a thousand seeds
     #[arg(long, value_name = "A..B", value_parser = seeds)]
     pub seeds: Seeds,
-    /// How many at once; as many as there are cores unless given
+    /// Number of parallel runs [default: the number of cores]
     #[arg(long, default_value_t = 0, hide_default_value = true)]
     pub jobs: usize,
-    /// Only this variant; `none` is the sheet as it stands
+    /// Run only this variant; `none` is the scenario without a variant
     #[arg(long)]
     pub variant: Option<String>,
     #[command(flatten)]
     pub changes: Changes,
-    /// Put each of several values somewhere; given more than once, each combination of them
+    /// Run with each of several values for a key; if repeated, with every combination
     #[arg(long, value_name = "POINTER=V1,V2", value_parser = plan::axis)]
     pub matrix: Vec<(String, Vec<String>)>,
-    /// Run only every Nth seed: 2/5 is the second of five parts
+    /// Run only every Nth seed: 2/5 is the second of five shards
     #[arg(long, value_name = "I/N", value_parser = shard)]
     pub shard: Option<(u64, u64)>,
     /// Stop at the first run that does not pass
     #[arg(long)]
     pub until_violation: bool,
-    /// Begin no run after so much real time: 30s, 10m, 2h (ends with 7 if runs are left, unless --until-violation is given)
+    /// Start no new run after this much real time, such as 30s, 10m or 2h (exits with 7 if runs remain,
+    /// except with --until-violation)
     #[arg(long, value_name = "TIME", value_parser = budget)]
     pub budget: Option<f64>,
-    /// Write a line of JSON for each run, in the order of seeds; `-` is standard output
+    /// Write one line of JSON per run, in seed order; `-` is standard output
     #[arg(long, value_name = "FILE")]
     pub jsonl: Option<PathBuf>,
-    /// Write a page for a browser for each of the first runs that fail, into this folder
+    /// Write an HTML page for each of the first failed runs to this directory
     #[arg(long, value_name = "DIR")]
     pub html: Option<PathBuf>,
-    /// For how many of them
+    /// Maximum number of pages for --html
     #[arg(long, value_name = "N", requires = "html", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=10))]
     pub html_runs: u8,
-    /// Run nothing: add up the lines that --jsonl wrote for all parts of this sweep
+    /// Run nothing; merge the --jsonl files of all shards of this sweep
     #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = ["shard", "jsonl", "until_violation", "budget"])]
     pub merge: Vec<PathBuf>,
-    /// Print one JSON document and nothing else
+    /// Print only a JSON document
     #[arg(long)]
     pub json: bool,
     #[command(flatten)]
     ci: CiArgs,
 }
 
-/// A range of seeds, both ends in it.
+/// An inclusive range of seeds.
 #[derive(Clone, Copy, Debug)]
 pub struct Seeds(u64, u64);
 
 impl Seeds {
-    /// The first and the last.
+    /// Returns the first and the last seed.
     pub fn ends(self) -> (u64, u64) {
         (self.0, self.1)
     }
 }
 
-/// Two seeds with dots between them.
+/// Parses a range of seeds such as `1..1000`.
 pub fn seeds(text: &str) -> Result<Seeds, String> {
     let expected = "expected the first and the last seed, such as 1..1000";
     let (a, b) = text.split_once("..").ok_or(expected)?;
     let b = b.strip_prefix('=').unwrap_or(b);
     let (a, b): (u64, u64) = (a.parse().map_err(|_| expected)?, b.parse().map_err(|_| expected)?);
-    if a > b { Err(format!("the first seed {a} is above the last, {b}")) } else { Ok(Seeds(a, b)) }
+    if a > b { Err(format!("the first seed {a} is greater than the last, {b}")) } else { Ok(Seeds(a, b)) }
 }
 
 fn shard(text: &str) -> Result<(u64, u64), String> {
-    let expected = "expected a part and how many there are, such as 2/5";
+    let expected = "expected a shard number and the number of shards, such as 2/5";
     let (i, n) = text.split_once('/').ok_or(expected)?;
     let (i, n): (u64, u64) = (i.parse().map_err(|_| expected)?, n.parse().map_err(|_| expected)?);
     if i == 0 || i > n { Err(expected.to_owned()) } else { Ok((i, n)) }
 }
 
-/// A real time in seconds.
+/// Parses a duration of real time into seconds.
 pub fn budget(text: &str) -> Result<f64, String> {
     let time = units::duration(text).map(units::Duration::as_secs_f64);
-    time.filter(|s| *s > 0.0).ok_or_else(|| "expected a time such as 30s, 10m or 2h".to_owned())
+    time.filter(|s| *s > 0.0).ok_or_else(|| "expected a duration such as 30s, 10m or 2h".to_owned())
 }
 
-/// Runs all seeds of all cases, or adds up what others ran; stops on ^C with what it has.
+/// Runs all seeds of all cases, or merges the results of shards. On ^C, reports the results so far.
 pub fn sweep(args: &SweepArgs) -> u8 {
     let refuse = |why: &str| args.ci.refuse(&args.scenario, why, json_on_stdout(args));
     if let Err(why) = args.html.as_ref().map_or(Ok(()), |folder| pages::prepare(folder)) {
@@ -151,7 +152,7 @@ fn plan_of(args: &SweepArgs, sheet: &Sheet) -> Result<Plan, String> {
     let mut names: Vec<String> = plan.cases.iter().map(plan::Case::name).collect();
     names.sort_unstable();
     match names.windows(2).find(|pair| pair[0] == pair[1]) {
-        Some(pair) => Err(format!("error: --matrix makes the same case twice: {}", pair[0])),
+        Some(pair) => Err(format!("error: --matrix produces the same case twice: {}", pair[0])),
         None => Ok(plan),
     }
 }
@@ -223,21 +224,21 @@ fn merge(args: &SweepArgs, sheet: &Sheet, plan: &Plan, file: String) -> u8 {
         return refuse(&why);
     }
     if builds.len() > 1 {
-        out::tell(&format!("warning: the parts are of different builds:\n  {}", builds.join("\n  ")));
+        out::tell(&format!("warning: the shards were run by different builds:\n  {}", builds.join("\n  ")));
     }
     if repeated > 0 {
-        out::tell(&format!("{repeated} runs stand in more than one file, and count once"));
+        out::tell(&format!("{repeated} runs appear in more than one file and are counted once"));
     }
     match missing {
         Some((count, seed)) if fold.worst() != Verdict::Nondeterministic => refuse(&format!(
-            "error: {count} of {} runs stand in none of the files, first of seed {seed}\n  = help: run the part that has it (--shard) and merge again",
+            "error: {count} of {} runs are missing from these files; the first is seed {seed}\n  = help: run the shard that contains it (--shard) and merge again",
             plan.whole()
         )),
         _ => fold.worst().exit_code(),
     }
 }
 
-/// The pages that were asked for, and why some are missing. Who has interrupted the sweep does not wait for them.
+/// Writes the pages for `--html`, unless the sweep was interrupted. Also returns the error if that fails.
 fn pages_of(
     args: &SweepArgs,
     sheet: &Sheet,
@@ -255,7 +256,7 @@ fn pages_of(
     }
 }
 
-/// How the JSON document ends.
+/// Returns the closing fields of the JSON document.
 fn tail(
     args: &SweepArgs,
     plan: &Plan,
@@ -277,17 +278,17 @@ fn bar(args: &SweepArgs, len: u64) -> ProgressBar {
         ProgressBar::with_draw_target(None, ProgressDrawTarget::hidden())
     };
     bar.set_style(
-        ProgressStyle::with_template("{wide_bar} {pos}/{len} {per_sec} {eta}").expect("a valid template"),
+        ProgressStyle::with_template("{wide_bar} {pos}/{len} {per_sec} {eta}").expect("the progress template is valid"),
     );
     bar
 }
 
-/// Whether standard output has JSON and nothing else.
+/// True if standard output is reserved for JSON.
 fn json_on_stdout(args: &SweepArgs) -> bool {
     args.json || args.jsonl.as_deref() == Some(Path::new("-"))
 }
 
-/// The page and what CI systems read.
+/// Prints the summary and writes the CI output.
 fn report(
     args: &SweepArgs,
     plan: &Plan,
@@ -310,17 +311,17 @@ fn report(
     Ok(())
 }
 
-/// How the JSON document begins.
+/// Returns the opening fields of the JSON document.
 fn head(plan: &Plan, about: &About) -> serde_json::Map<String, Value> {
     let head = json!({ "scenario": plan.scenario, "planned": about.planned, "seeds": [plan.seeds.0, plan.seeds.1], "shard": [plan.shard.0, plan.shard.1] });
     match head {
         Value::Object(head) => head,
-        _ => unreachable!("an object was made"),
+        _ => unreachable!("the value is built as a JSON object"),
     }
 }
 
-/// Where runs go one by one: a file of lines or standard output, and the list in the JSON document, which is printed as
-/// it grows.
+/// Streams the result of each run to the `--jsonl` file or standard output, and to the `runs` array of the
+/// JSON document.
 struct Lines {
     file: Option<(PathBuf, BufWriter<std::fs::File>)>,
     printed: bool,
@@ -333,7 +334,7 @@ impl Lines {
         let printed = args.jsonl.as_deref() == Some(Path::new("-"));
         if printed && args.json {
             return Err(
-                "error: --json and --jsonl - both want standard output\n  = help: give --jsonl a file"
+                "error: --json and --jsonl - both write to standard output\n  = help: pass a file name to --jsonl"
                     .to_owned(),
             );
         }
@@ -362,7 +363,8 @@ impl Lines {
             out::json(&format!("{value}\n"));
         }
         if let Some((path, file)) = &mut self.file {
-            // Flushed, so that who waits for lines has them, and a process that is killed leaves whole ones.
+            // Flush each line, so that readers see it immediately and a killed process leaves only complete
+            // lines.
             let written = writeln!(file, "{value}").and_then(|()| file.flush());
             written.map_err(|e| cannot_write(path, &e))?;
         }
@@ -383,7 +385,7 @@ impl Lines {
 
 fn cannot_write(path: &Path, e: &std::io::Error) -> String {
     format!(
-        "error: {} cannot be written: {e}\n  = help: name a file in a directory that is there",
+        "error: {} cannot be written: {e}\n  = help: choose a file in an existing directory",
         path.display()
     )
 }

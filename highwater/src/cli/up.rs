@@ -1,4 +1,4 @@
-//! `highwater up` and `highwater ctl`: a real cluster on this machine, and breaking it.
+//! `highwater up` and `highwater ctl`: run a real cluster on this machine and inject faults into it.
 
 use std::net::TcpListener;
 use std::path::PathBuf;
@@ -14,61 +14,62 @@ use sim::runner::narrator;
 
 use super::out;
 
-/// It did not start, or could not do what it was asked for.
+/// Exit code if the cluster did not start or a command failed.
 const FAILED: u8 = 1;
-/// So many lines may wait to be printed. A terminal that stands still must not let the cluster stand still.
+/// Maximum number of lines waiting to be printed. Further ones are dropped, so that a blocked terminal cannot
+/// stall the cluster.
 const WAITING: usize = 10_000;
 
-/// What `highwater up` takes.
+/// Options of `highwater up`.
 #[derive(clap::Args, Debug)]
 pub struct UpArgs {
-    /// How many brokers [default: those in DIR, or 3]
+    /// Number of brokers [default: those in DIR, or 3]
     #[arg(long, value_name = "N")]
     brokers: Option<u32>,
-    /// How many controllers [default: those in DIR, or 1]
+    /// Number of controllers [default: those in DIR, or 1]
     #[arg(long, value_name = "N")]
     controllers: Option<u32>,
-    /// Where to keep its files; without it, they are removed at the end
+    /// Directory for the cluster's files [default: a temporary one, removed on exit]
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
-    /// The first broker's port, the other nodes' follow; 0 takes any free ones
+    /// Port of the first broker; the other nodes use the following ports, and 0 picks free ones
     #[arg(long, value_name = "PORT", default_value_t = 9092)]
     port: u16,
-    /// A setting of server.properties for all nodes; can be given again
+    /// A server.properties setting for all nodes; may be repeated
     #[arg(long = "set", value_name = "NAME=VALUE")]
     settings: Vec<String>,
-    /// Serve /metrics for Prometheus, and /health, at this port of this machine; 0 takes any free one
+    /// Serve /metrics for Prometheus and /health on this local port; 0 picks a free one
     #[arg(long, value_name = "PORT")]
     metrics: Option<u16>,
-    /// Print the nodes only, and not what happens in them
+    /// Print only the list of nodes, not their events
     #[arg(long, short)]
     quiet: bool,
 }
 
-/// What `highwater ctl` takes.
+/// Options of `highwater ctl`.
 #[derive(clap::Args, Debug)]
 pub struct CtlArgs {
     /// The port of the cluster's first broker
     #[arg(long, value_name = "PORT", default_value_t = 9092)]
     port: u16,
-    /// What to do
+    /// The action to perform
     #[arg(value_parser = control::VERBS)]
     verb: String,
-    /// To which nodes, for example broker-1. cut and heal: the links from the first to the others. slow: the last
-    /// word is a time, such as 200ms
+    /// The nodes, such as broker-1. cut and heal apply to the links from the first node to the others; slow
+    /// takes a duration as its last argument, such as 200ms
     #[arg(value_name = "NODE")]
     nodes: Vec<String>,
 }
 
-/// What the thread that prints is told.
+/// A message to the thread that prints.
 enum Told {
     Line(String),
-    /// Somebody wants the cluster to end.
+    /// A signal has requested a shutdown.
     Stop,
     Stopped,
 }
 
-/// Runs a cluster until it is told to end.
+/// Runs a cluster until it receives a termination signal.
 pub fn up(args: &UpArgs) -> u8 {
     let clock = Clock::default();
     let (tell, told) = sync_channel(WAITING);
@@ -105,14 +106,14 @@ pub fn up(args: &UpArgs) -> u8 {
     if let Err(why) = cluster.wait_ready() {
         return failed(&why);
     }
-    // Without it the cluster serves all the same.
+    // The cluster works without the control socket.
     let control =
-        Control::listen(cluster.clone()).map_err(|e| out::tell(&format!("warning: no `highwater ctl`: {e}")));
+        Control::listen(cluster.clone()).map_err(|e| out::tell(&format!("warning: `highwater ctl` is unavailable: {e}")));
     out::print(&control::status(&cluster));
     if let Some(metrics) = &metrics {
         out::print(&format!("metrics  http://localhost:{}/metrics\n", metrics.port));
     }
-    let kept = if args.dir.is_some() { "" } else { ", which goes with it" };
+    let kept = if args.dir.is_some() { "" } else { " (removed on exit)" };
     let seconds = clock.mono().0 as f64 / 1e9;
     out::plain(&format!(
         "ready in {seconds:.2} s; files in {}{kept}; ^C stops it\n",
@@ -124,7 +125,7 @@ pub fn up(args: &UpArgs) -> u8 {
     0
 }
 
-/// Takes the port for metrics, if one is given, before anything is started.
+/// Binds the metrics port, if one is given, before any node starts.
 pub fn metrics_port(port: Option<u16>) -> Result<Option<TcpListener>, String> {
     let bind = |port| {
         Metrics::bind(port).map_err(|e| format!("--metrics {port}: cannot listen on localhost:{port}: {e}"))
@@ -132,9 +133,9 @@ pub fn metrics_port(port: Option<u16>) -> Result<Option<TcpListener>, String> {
     port.map(bind).transpose()
 }
 
-/// Serves metrics at that port.
+/// Serves metrics on the bound port.
 pub fn metrics(port: Option<TcpListener>, source: Arc<dyn Source>) -> Result<Option<Metrics>, String> {
-    port.map(|port| Metrics::listen(port, source)).transpose().map_err(|e| format!("no metrics: {e}"))
+    port.map(|port| Metrics::listen(port, source)).transpose().map_err(|e| format!("cannot serve metrics: {e}"))
 }
 
 fn failed(why: &dyn std::fmt::Display) -> u8 {
@@ -142,7 +143,7 @@ fn failed(why: &dyn std::fmt::Display) -> u8 {
     FAILED
 }
 
-/// Tells what happens in the words of the timeline of a run, from the moment at which the cluster is ready.
+/// Returns an observer that prints events as a run's timeline would, starting when the cluster is ready.
 fn observer(clock: Clock, ready: Arc<AtomicBool>, tell: SyncSender<Told>) -> Observer {
     Arc::new(move |node: &str, event: &Event| {
         if !ready.load(Ordering::Relaxed) && !matches!(event, Event::Warning { .. }) {
@@ -150,12 +151,12 @@ fn observer(clock: Clock, ready: Arc<AtomicBool>, tell: SyncSender<Told>) -> Obs
         }
         let Some(text) = words(event) else { return };
         let seconds = clock.mono().0 as f64 / 1e9;
-        // Who does not read misses lines.
+        // Drop the line if the queue is full.
         tell.try_send(Told::Line(format!("{seconds:>9.3} s  {node:<14}  {text}\n"))).ok();
     })
 }
 
-/// An event in the words of the timeline; `None` for what is not told.
+/// Describes an event as the timeline does. Returns `None` for events that are not shown.
 pub fn words(event: &Event) -> Option<String> {
     match event {
         Event::Warning { text } => Some(text.clone()),
@@ -163,24 +164,24 @@ pub fn words(event: &Event) -> Option<String> {
     }
 }
 
-/// The first signal stops the cluster in order, a second one ends it at once.
+/// The first signal shuts the cluster down gracefully, and a second one stops it immediately.
 fn listen_to_signals(cluster: &Arc<Cluster>, tell: SyncSender<Told>) {
     let cluster = Arc::downgrade(cluster);
     let heard = AtomicU32::new(0);
     let handler = move || match (heard.fetch_add(1, Ordering::Relaxed), cluster.upgrade()) {
-        // The thread that prints makes room.
+        // This may block until the printing thread has drained the queue.
         (0, _) => drop(tell.send(Told::Stop)),
         (_, Some(cluster)) => cluster.hurry(),
         (_, None) => {}
     };
     if let Err(error) = ctrlc::set_handler(handler) {
-        out::tell(&format!("warning: ^C will not stop the cluster in order: {error}"));
+        out::tell(&format!("warning: ^C will not shut the cluster down gracefully: {error}"));
     }
 }
 
 #[expect(
     clippy::disallowed_methods,
-    reason = "a real cluster is no simulated run; it is printed while it stops"
+    reason = "a real cluster is not simulated, and its events are printed while it stops"
 )]
 fn print_until_stopped(cluster: &Arc<Cluster>, tell: &SyncSender<Told>, told: &Receiver<Told>) {
     while let Ok(told) = told.recv() {
@@ -199,7 +200,7 @@ fn print_until_stopped(cluster: &Arc<Cluster>, tell: &SyncSender<Told>, told: &R
     }
 }
 
-/// Asks a cluster that runs.
+/// Sends a command to a running cluster.
 pub fn ctl(args: &CtlArgs) -> u8 {
     let words: Vec<String> = std::iter::once(&args.verb).chain(&args.nodes).cloned().collect();
     match control::ask(args.port, &words) {

@@ -1,4 +1,4 @@
-//! Waits for a run: a long one shows that it lives, and ^C ends it where it is, with what it has.
+//! Waits for a run, showing progress if it is long. ^C stops the run and keeps its results so far.
 
 use std::io::IsTerminal;
 use std::sync::Arc;
@@ -9,12 +9,12 @@ use indicatif::{ProgressBar, ProgressDrawTarget};
 use sim::runner::{handle::Handle, stopwatch};
 use sim::sweep::pool;
 
-/// How often it is looked whether somebody wants to stop.
+/// Interval at which ^C is checked.
 const LOOK: Duration = Duration::from_millis(50);
-/// A run that takes longer than this, in seconds, shows how far it is.
+/// Progress is shown after this many seconds.
 const PATIENCE: f64 = 1.0;
 
-/// Makes a run, and gives what came of it.
+/// Executes a run on another thread and returns its result.
 pub fn for_run<T: Send>(handle: &Arc<Handle>, quiet: bool, make: impl FnOnce() -> T + Send) -> T {
     pool::listen();
     let shown = std::io::stderr().is_terminal() && !quiet;
@@ -23,7 +23,7 @@ pub fn for_run<T: Send>(handle: &Arc<Handle>, quiet: bool, make: impl FnOnce() -
     let (send, done) = mpsc::channel();
     std::thread::scope(|scope| {
         scope.spawn(move || {
-            // Whoever waits is there until it has come.
+            // The receiver lives until the result has arrived.
             let _ = send.send(make());
         });
         loop {
@@ -33,15 +33,15 @@ pub fn for_run<T: Send>(handle: &Arc<Handle>, quiet: bool, make: impl FnOnce() -
                     return outcome;
                 }
                 Err(RecvTimeoutError::Timeout) => {}
-                Err(RecvTimeoutError::Disconnected) => unreachable!("a run gives something, or is a crash"),
+                Err(RecvTimeoutError::Disconnected) => unreachable!("the run's thread always sends a result, since crashes are returned as errors"),
             }
             if pool::interrupted() {
                 handle.stop();
             }
             if taken() > PATIENCE {
-                bar.set_style(indicatif::ProgressStyle::with_template("{msg}").expect("a valid template"));
+                bar.set_style(indicatif::ProgressStyle::with_template("{msg}").expect("the progress template is valid"));
                 bar.set_message(format!(
-                    "{:.0} virtual seconds so far; ^C ends the run and prints what it has",
+                    "{:.0} virtual seconds so far; ^C stops the run and prints the results so far",
                     handle.seconds()
                 ));
             }

@@ -1,7 +1,8 @@
-//! The page that shows a run in a browser: one HTML file, which opens from a disk and asks no network for anything.
+//! Builds the page that shows a run in a browser: a single HTML file that opens from disk and makes no
+//! network requests.
 //!
-//! `page/build` makes the page from its TypeScript sources, and `page/dist/page.html` is the result, so a build of this
-//! crate needs no Node. Films lie in the page deflated and in base64: whatever a scenario says, none of it can be markup.
+//! `page/build` compiles the TypeScript sources to `page/dist/page.html`, so building this crate needs no
+//! Node. Films are embedded compressed and in base64, so no scenario text can be interpreted as markup.
 
 use std::io::Write;
 
@@ -24,32 +25,33 @@ const fn simulator() -> Option<&'static [u8]> {
     None
 }
 
-/// Where films and the simulator belong in the page.
+/// The marker in the page that is replaced by the films and the simulator.
 const PLACE: &str = "<!--highwater:films-->";
 
-/// The page with films in it, each as `highwater run --film` writes it. It opens with the first one.
+/// Returns the page with the given films, each as written by `highwater run --film`. The page opens on the
+/// first one.
 ///
-/// With `simulator`, the WebAssembly module, people can also change a scenario in the page, and run it again.
+/// With `simulator`, the WebAssembly module, users can also edit a scenario in the page and run it again.
 pub fn page(films: &[&str], simulator: Option<&[u8]>) -> String {
     let mut data: Vec<String> = films.iter().map(|film| element("film", film.as_bytes())).collect();
     data.extend(simulator.map(|module| element("module", module)));
     PAGE.replacen(PLACE, &data.join("\n"), 1)
 }
 
-/// How a file begins that was compressed with xz, as `page/build-wasm` does it.
+/// Magic bytes of an xz file, as produced by `page/build-wasm`.
 const XZ: &[u8] = b"\xfd7zXZ\0";
 
-/// A script element that no browser runs.
+/// Wraps data in a script element with a type that browsers do not execute.
 fn element(kind: &str, bytes: &[u8]) -> String {
     let packed = if bytes.starts_with(XZ) { bytes.to_vec() } else { deflated(bytes) };
     format!("<script type=\"application/x-highwater-{kind}\">{}</script>", STANDARD.encode(packed))
 }
 
 fn deflated(bytes: &[u8]) -> Vec<u8> {
-    // The best level takes three times as long, and saves 3 %.
+    // The highest level takes three times as long and saves only 3%.
     let mut packed = GzEncoder::new(Vec::new(), Compression::new(7));
-    packed.write_all(bytes).expect("a vector takes all bytes");
-    packed.finish().expect("a vector takes all bytes")
+    packed.write_all(bytes).expect("writing to a Vec cannot fail");
+    packed.finish().expect("writing to a Vec cannot fail")
 }
 
 #[cfg(test)]
@@ -58,14 +60,14 @@ mod tests {
 
     use super::*;
 
-    /// What the page finds in its elements of a kind.
+    /// Decodes the page's embedded elements of one kind.
     fn unpacked(page: &str, kind: &str) -> Vec<Vec<u8>> {
         let head = format!("<script type=\"application/x-highwater-{kind}\">");
         let texts = page.split(&head).skip(1).filter_map(|rest| rest.split("</script>").next());
-        let packed = texts.map(|text| STANDARD.decode(text).expect("it is base64"));
+        let packed = texts.map(|text| STANDARD.decode(text).expect("the element holds base64"));
         let unpack = |packed: Vec<u8>| {
             let mut bytes = Vec::new();
-            flate2::read::GzDecoder::new(&packed[..]).read_to_end(&mut bytes).expect("it was deflated");
+            flate2::read::GzDecoder::new(&packed[..]).read_to_end(&mut bytes).expect("the element holds gzip data");
             bytes
         };
         packed.map(unpack).collect()

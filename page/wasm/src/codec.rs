@@ -1,7 +1,7 @@
-//! What a page cannot compress.
+//! Rejects compression codecs that the WebAssembly build does not support.
 //!
-//! Zstandard's library is written in C, and LZ4's gives other bytes where addresses have 32 bits: the digest would not be
-//! that of the program. A scenario that asks for one of them is refused before it runs.
+//! The Zstandard library is written in C, and the LZ4 library produces different bytes on 32-bit targets, so
+//! the digest would differ from the native program's. A scenario that uses either is rejected before it runs.
 
 use std::path::Path;
 
@@ -9,19 +9,19 @@ use sim::scenario::{ClientKind, Scenario, Step, Verb};
 
 use crate::request::Refusal;
 
-/// Names, what Kafka's numbers for them are, and why not.
+/// The unsupported codecs: name, Kafka's numeric ID, and the reason.
 const ABSENT: [(&str, &str, &str); 2] = [
-    ("zstd", "4", "a page has no Zstandard"),
-    ("lz4", "3", "LZ4 compresses otherwise in a page than in the program, so the digests would differ"),
+    ("zstd", "4", "Zstandard is not available in the browser"),
+    ("lz4", "3", "LZ4 produces different bytes in the browser than in the native program, so the digests would differ"),
 ];
 
-/// Refuses a scenario that compresses with what a page does not have. `text` is that of its file.
+/// Rejects a scenario that uses an unsupported codec. `text` is the source of the scenario file.
 pub fn check(scenario: &Scenario, text: &str, path: &Path) -> Result<(), Refusal> {
     let Some((name, _, why)) = ABSENT.iter().find(|(name, number, _)| asks(scenario, name, number)) else {
         return Ok(());
     };
-    let help = "use gzip or snappy here, or run the scenario with the program `highwater`";
-    // The title may speak of it too: the place is that of a value, if there is one.
+    let help = "use gzip or snappy here, or run the scenario with the `highwater` command";
+    // The title may mention the codec too, so prefer an occurrence as a JSON value.
     let value = text.find(&format!("\"{name}\"")).map(|at| at + 1);
     let place = value.or_else(|| text.find(name)).map(|at| at..at + name.len());
     let shown = match &place {

@@ -1,13 +1,13 @@
 //! The simulator as a WebAssembly module without imports: `page/build-wasm` builds it, `page/wasm/simulator.mjs` calls it.
 //!
-//! Texts go in and out as UTF-8:
+//! Requests and responses are UTF-8 text:
 //!
-//! 1. The caller asks [`reserve`] for room, writes its request there, and calls [`run`], or calls [`schema`] or
-//!    [`scenarios`], which want none.
-//! 2. The answer lies at [`answer`] and is [`answer_length`] bytes long, until the next call.
+//! 1. The caller allocates a buffer with [`reserve`], writes its request there and calls [`run`]. [`schema`]
+//!    and [`scenarios`] take no request.
+//! 2. The response starts at [`answer`] and is [`answer_length`] bytes long. It is valid until the next call.
 //!
-//! An assertion becomes part of the answer, as in the program. Should the module trap all the same, a new instance of it
-//! starts afresh.
+//! A failed assertion is reported in the response, as in the native program. If the module traps anyway, the
+//! caller creates a new instance.
 
 mod codec;
 mod request;
@@ -19,8 +19,8 @@ thread_local! {
     static ANSWER: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
 }
 
-/// Makes room for a request of so many bytes, and says where.
-#[expect(unsafe_code, reason = "an export has a name")]
+/// Allocates a request buffer of `length` bytes and returns its address.
+#[expect(unsafe_code, reason = "exports need unmangled names")]
 #[unsafe(no_mangle)]
 pub extern "C" fn reserve(length: usize) -> *mut u8 {
     REQUEST.with_borrow_mut(|request| {
@@ -30,37 +30,37 @@ pub extern "C" fn reserve(length: usize) -> *mut u8 {
     })
 }
 
-/// Where the answer lies.
-#[expect(unsafe_code, reason = "an export has a name")]
+/// Returns the address of the response.
+#[expect(unsafe_code, reason = "exports need unmangled names")]
 #[unsafe(no_mangle)]
 pub extern "C" fn answer() -> *const u8 {
     ANSWER.with_borrow(|answer| answer.as_ptr())
 }
 
-/// How long the answer is, in bytes.
-#[expect(unsafe_code, reason = "an export has a name")]
+/// Returns the length of the response in bytes.
+#[expect(unsafe_code, reason = "exports need unmangled names")]
 #[unsafe(no_mangle)]
 pub extern "C" fn answer_length() -> usize {
     ANSWER.with_borrow(Vec::len)
 }
 
-/// Runs a scenario: the answer is its film, or why there is none.
-#[expect(unsafe_code, reason = "an export has a name")]
+/// Runs a scenario. The response is its film or an error.
+#[expect(unsafe_code, reason = "exports need unmangled names")]
 #[unsafe(no_mangle)]
 pub extern "C" fn run() {
     let request = REQUEST.take();
     ANSWER.set(request::run(&request).into_bytes());
 }
 
-/// Answers with the JSON Schema of scenario files.
-#[expect(unsafe_code, reason = "an export has a name")]
+/// Responds with the JSON Schema of scenario files.
+#[expect(unsafe_code, reason = "exports need unmangled names")]
 #[unsafe(no_mangle)]
 pub extern "C" fn schema() {
     ANSWER.set(sim::scenario::format::schema().to_string().into_bytes());
 }
 
-/// Answers with the labs and anomalies that come with Highwater: `[{folder, name, text}]`.
-#[expect(unsafe_code, reason = "an export has a name")]
+/// Responds with the built-in labs and anomalies: `[{folder, name, text}]`.
+#[expect(unsafe_code, reason = "exports need unmangled names")]
 #[unsafe(no_mangle)]
 pub extern "C" fn scenarios() {
     ANSWER.set(request::scenarios().into_bytes());

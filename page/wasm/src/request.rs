@@ -1,4 +1,4 @@
-//! What a page asks for, and what it is answered.
+//! Handles the requests that the page sends to the simulator.
 
 use std::fmt::Write;
 use std::ops::Range;
@@ -17,27 +17,27 @@ use crate::codec;
 static LABS: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/../../scenarios/labs");
 static ANOMALIES: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/../../scenarios/anomalies");
 
-/// A run that is asked for.
+/// A request to run a scenario.
 struct Request {
-    /// The scenario's name: that of its file without `.json`.
+    /// The scenario's file name without `.json`.
     name: String,
-    /// The text of the file.
+    /// The source of the scenario file.
     text: String,
     variant: Option<String>,
     seed: u64,
-    /// Overrides, as `--set` takes them.
+    /// Overrides in the format of `--set`.
     set: Vec<String>,
-    /// Whether findings get their stories, which takes some more runs.
+    /// True if violations are to be explained, which takes additional runs.
     explain: bool,
 }
 
-/// Why there is no film.
+/// The reason why a request produced no film.
 pub enum Refusal {
-    /// The scenario cannot be run. `shown` is the whole message as a terminal has it.
+    /// The scenario cannot be run. `rendered` is the full diagnostic as a terminal would show it.
     Scenario {
         text: String,
         help: Option<String>,
-        /// The bytes of the scenario's text that are wrong.
+        /// The byte range of the error in the scenario's source.
         place: Option<Range<usize>>,
         shown: String,
     },
@@ -74,7 +74,7 @@ impl From<RunError> for Refusal {
     }
 }
 
-/// The film that is asked for, or `{"refused": …}` or `{"crash": …}`.
+/// Returns the requested film, `{"refused": …}` or `{"crash": …}`.
 pub fn run(bytes: &[u8]) -> String {
     let request = match parse(bytes) {
         Ok(request) => request,
@@ -88,7 +88,7 @@ pub fn run(bytes: &[u8]) -> String {
         Ok(Err(refusal)) => refusal,
         Err(panic) => {
             let text = panic.downcast_ref::<String>().map(String::as_str);
-            let text = text.or(panic.downcast_ref::<&str>().copied()).unwrap_or("an assertion without words");
+            let text = text.or(panic.downcast_ref::<&str>().copied()).unwrap_or("no message");
             Refusal::Crash(format!("the simulator stopped on an assertion: {text}"))
         }
     };
@@ -116,7 +116,7 @@ fn parse(bytes: &[u8]) -> Result<Request, String> {
     let set = request["set"].as_array().into_iter().flatten();
     Ok(Request {
         name: text("name").unwrap_or_else(|| "scenario".to_owned()),
-        text: text("text").ok_or("the request has no text of a scenario")?,
+        text: text("text").ok_or("the request has no scenario text")?,
         variant: text("variant"),
         seed: seed.ok_or_else(|| format!("the seed is {}, expected a whole number", request["seed"]))?,
         set: set.filter_map(|change| change.as_str().map(str::to_owned)).collect(),
@@ -136,7 +136,7 @@ fn film(request: &Request) -> Result<String, Refusal> {
         let (findings, report) = (&outcome.findings, &mut outcome.report);
         sim::explain::explain(&drawn, &options, findings, report, false)?;
     }
-    let film = outcome.film.take().expect("it was asked for");
+    let film = outcome.film.take().expect("the options request a film");
     Ok(film.to_json(&about(request, &drawn, &outcome.report)))
 }
 
@@ -145,7 +145,7 @@ fn about<'a>(request: &'a Request, scenario: &'a Scenario, report: &'a reports::
     About { program, scenario, text: &request.text, set: &request.set, report }
 }
 
-/// The command that runs the same with the program. A scenario that was changed must be saved first.
+/// Returns the command that repeats the run natively. An edited scenario must be saved to a file first.
 fn reproduce(request: &Request) -> String {
     let file = format!("{}.json", request.name);
     let known = [&LABS, &ANOMALIES].into_iter().filter_map(|dir| dir.get_file(&file)?.contents_utf8());
@@ -160,14 +160,14 @@ fn reproduce(request: &Request) -> String {
     line
 }
 
-/// Counted from 1, columns in characters.
+/// Returns the one-based line and column of a byte offset. Columns count characters.
 fn line_and_column(text: &str, at: usize) -> (usize, usize) {
     let before = text.get(..at).unwrap_or(text);
     let line = before.rsplit('\n').next().unwrap_or_default();
     (before.matches('\n').count() + 1, line.chars().count() + 1)
 }
 
-/// The scenarios that come with the module.
+/// Returns the embedded scenarios as JSON.
 pub fn scenarios() -> String {
     let of = |folder: &'static str, dir: &'static Dir<'static>| {
         let files = dir.files().filter(|file| file.path().extension().is_some_and(|e| e == "json"));

@@ -12,7 +12,7 @@ use crate::{ClientReport, GroupReport, PartitionReport, RunReport, ViolationRepo
 
 /// A table of partitions is shown in full up to this many rows.
 pub const MAX_PARTITIONS: usize = 50;
-/// The same for clients, groups, findings and the items of a list.
+/// The corresponding limit for clients, groups, findings and the items of a list.
 pub const MAX_ITEMS: usize = 24;
 /// The most rows that a longer table shows.
 const SHOWN_ROWS: usize = 12;

@@ -15,7 +15,7 @@ const MAX_GAP_SECONDS: f64 = 1.0;
 const SHOWN: usize = 2;
 /// A burst about partitions, topics, groups or clients is folded from this many lines on.
 const MIN_FOLDED: usize = 4;
-/// The same for a burst about nodes, where each line matters more.
+/// The threshold for a burst about nodes, where each line matters more.
 const MIN_FOLDED_OF_NODES: usize = 13;
 
 /// A line of the printed timeline.

@@ -1,4 +1,5 @@
-//! What checkers found. One loss is often found in several ways: what was told of it once is not told again.
+//! Renders the checkers' findings. Several checkers often detect the same loss, so explanations that were
+//! already printed are not repeated.
 
 use std::fmt::Write;
 
@@ -60,7 +61,7 @@ fn as_for(first: &ViolationReport) -> String {
     format!("as for {} on {}.", first.name, first.subject)
 }
 
-/// The explanation without the sentences that an explanation above has too.
+/// Returns the explanation without the sentences that were printed for an earlier finding.
 fn new_sentences(violation: &ViolationReport, above: &[&ViolationReport]) -> String {
     let told: Vec<&str> = above.iter().copied().flat_map(sentences).collect();
     let new: Vec<&str> = sentences(violation).filter(|sentence| !told.contains(sentence)).collect();
@@ -71,12 +72,12 @@ fn sentences(violation: &ViolationReport) -> impl Iterator<Item = &str> {
     violation.explanation.split_inclusive(". ").map(str::trim_end)
 }
 
-/// Whether these events are all among those told before. When a checker found it is no event of the story.
+/// True if all of `rows` have already been printed. Rows that only record the detection are ignored.
 fn tells_all(told: &[StoryRow], rows: &[StoryRow]) -> bool {
     rows.iter().all(|row| row.who == crate::CHECKER || told.contains(row))
 }
 
-/// The decisive events of a violation, as a table.
+/// Renders the key events of a violation as a table.
 fn decisive(page: &mut Page, rows: &[StoryRow]) {
     if rows.is_empty() {
         return;
@@ -100,7 +101,7 @@ fn decisive(page: &mut Page, rows: &[StoryRow]) {
     }
 }
 
-/// What would have prevented a violation.
+/// Renders the remedy for a violation.
 fn prevented(page: &mut Page, remedy: &RemedyReport) {
     let tried = match remedy.helps {
         Some(true) => ". Tried with this seed: the violation is gone.",

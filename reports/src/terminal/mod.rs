@@ -1,7 +1,8 @@
-//! The report, made to be shown to a class: what happened, how it stands, what was found.
+//! The human-readable report: timeline, final state and findings.
 //!
-//! Nothing is wider than the page, which has 80 columns unless the terminal has others. Styles are ANSI escapes; whoever prints strips them where they do not belong
-//! (no terminal, NO_COLOR). They are the only ones: what names, notes and commands bring is shown as text.
+//! No line is wider than the page, which has the terminal's width or 80 columns. Styles are ANSI escapes,
+//! which the caller strips if needed (no terminal, NO_COLOR). Escapes in names, notes and command output are
+//! made visible instead.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -17,7 +18,7 @@ use crate::{ClientReport, PartitionReport, RunReport, Tone, Verdict};
 mod allowed;
 mod found;
 
-/// Columns of a page where there is no terminal to ask.
+/// Page width in columns when the output is not a terminal.
 pub const WIDTH: usize = 80;
 
 const BOLD: Style = Style::new().bold();
@@ -27,7 +28,7 @@ const BAD: Style = AnsiColor::Red.on_default();
 const CAUTION: Style = AnsiColor::Yellow.on_default();
 const STEP: Style = AnsiColor::Cyan.on_default().bold();
 
-/// A page under way, and its columns.
+/// The report being rendered, and its width in columns.
 struct Page {
     text: String,
     width: usize,
@@ -40,12 +41,12 @@ impl Write for Page {
     }
 }
 
-/// The page at 80 columns, ANSI styles included.
+/// Renders the report at 80 columns, with ANSI styles.
 pub fn render(report: &RunReport) -> String {
     render_in(report, WIDTH)
 }
 
-/// The page for a terminal of so many columns.
+/// Renders the report for a terminal of `width` columns.
 pub fn render_in(report: &RunReport, width: usize) -> String {
     let mut page = Page { text: String::new(), width };
     head(&mut page, report);
@@ -111,7 +112,7 @@ fn timeline(page: &mut Page, report: &RunReport, named: &BTreeSet<&str>) {
     let _ = writeln!(page);
 }
 
-/// Whether a line begins with a partition: `purchases-0: `.
+/// True if the line starts with a partition, as in `purchases-0: `.
 fn is_of_partition(text: &str) -> bool {
     let name = text.split_once(": ").and_then(|(name, _)| name.rsplit_once('-'));
     name.is_some_and(|(_, number)| number.parse::<u32>().is_ok())
@@ -164,7 +165,7 @@ fn clients(page: &mut Page, report: &RunReport, named: &BTreeSet<&str>) {
     }
 }
 
-/// What clients got done in each second, where that tells something: a line for each.
+/// Renders a sparkline of acknowledgements per second for each client whose rate had a gap.
 fn rates(page: &mut Page, writers: &[&(&String, &ClientReport)]) {
     let changed = writers.iter().filter(|(_, client)| chart::has_gap(&client.acked_each_second));
     let changed: Vec<_> = changed.collect();
@@ -252,7 +253,7 @@ fn foot(page: &mut Page, report: &RunReport) {
     let _ = writeln!(page, "{}", plain::line(&report.reproduce));
 }
 
-/// Lines of at most so many columns. Only blanks part them: who copies a command or a name wants it whole.
+/// Wraps `text` to `columns`. Breaks only at spaces, so that commands and names can be copied intact.
 fn lines(text: &str, columns: usize) -> Vec<Cow<'_, str>> {
     let whole = textwrap::Options::new(columns)
         .word_separator(textwrap::WordSeparator::AsciiSpace)
@@ -260,7 +261,8 @@ fn lines(text: &str, columns: usize) -> Vec<Cow<'_, str>> {
     textwrap::wrap(text, whole)
 }
 
-/// `text` wrapped to the page: `first` before its first line, `rest` before the others, only the text styled.
+/// Writes `text` wrapped to the page, with `first` before its first line and `rest` before the others. Only
+/// the text is styled.
 fn wrapped(page: &mut Page, first: &str, rest: &str, text: &str, style: Style) {
     let columns = page.width.saturating_sub(rest.len()).max(1);
     for (i, line) in shown(text).lines().flat_map(|l| lines(l, columns)).enumerate() {
@@ -269,8 +271,8 @@ fn wrapped(page: &mut Page, first: &str, rest: &str, text: &str, style: Style) {
     }
 }
 
-/// Columns two blanks apart, each as wide as its widest cell; `right` says which stand on the right.
-/// `omitted` counts the rows that were left out.
+/// Writes a table whose columns are two spaces apart and as wide as their widest cell. `right` marks the
+/// right-aligned columns, and `omitted` summarizes the rows that were left out.
 fn table<const N: usize>(page: &mut Page, rows: &[[String; N]], right: &[bool; N], omitted: Option<String>) {
     let mut widths = [0; N];
     let rows: Vec<[String; N]> =

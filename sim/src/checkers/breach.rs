@@ -1,6 +1,7 @@
-//! What a checker hands over: as data, with its words beside it.
+//! Violations as the checkers report them: structured data plus a description.
 //!
-//! Whoever explains or excuses something asks these fields. The words are for people, and nobody reads them back.
+//! Explanations and exemptions use the structured fields. The description is only for display and is never
+//! parsed.
 
 use std::sync::Arc;
 
@@ -10,19 +11,16 @@ use super::history::Message;
 use super::transactions::Outcome;
 use crate::world::SimTime;
 
-/// What a finding is about.
+/// The partition, quorum or broker that a finding concerns.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Subject {
-    /// A partition.
     Partition(String, i32),
-    /// The metadata quorum.
     Quorum,
-    /// A broker.
     Node(i32),
 }
 
 impl Subject {
-    /// The topic of a partition.
+    /// Returns the topic if the subject is a partition.
     pub fn topic(&self) -> Option<&str> {
         match self {
             Subject::Partition(topic, _) => Some(topic),
@@ -41,14 +39,14 @@ impl std::fmt::Display for Subject {
     }
 }
 
-/// What is known of how it came to a breach, from what the checker saw alone.
+/// The cause of a violation, as far as the checker alone can determine it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cause {
-    /// Nothing: what was promised, and what happened since, says whether something allows it.
+    /// The guarantees and the collected evidence decide whether the violation is exempt.
     Unknown,
-    /// This, and it allows it to whom it happened, whatever is promised to others.
+    /// The checker saw a cause that exempts this violation, regardless of the configured guarantees.
     Allowed(Excuse),
-    /// Messages of one producer overtook each other, and none of them was lost.
+    /// Messages of one producer were reordered, but none was lost.
     Overtaken,
 }
 
@@ -63,9 +61,7 @@ pub enum Detail {
     Epoch(i32),
     /// A vote in the quorum.
     Vote {
-        /// The node that voted.
         voter: i32,
-        /// The epoch of the vote.
         epoch: i32,
     },
     /// The message that is lost or duplicated.
@@ -76,7 +72,6 @@ pub enum Detail {
     LastRead(i64),
     /// A batch that does not continue its producer's previous one.
     Batch {
-        /// The producer id.
         producer_id: i64,
         /// The last offset of the previous batch.
         previous: i64,
@@ -103,7 +98,6 @@ pub enum Detail {
     OpenTransaction(i64),
     /// A group whose state contradicts an earlier state.
     Group {
-        /// The group.
         group: Arc<str>,
         /// The time at which the earlier state was written.
         since: SimTime,
@@ -112,43 +106,39 @@ pub enum Detail {
     },
 }
 
-/// What an invariant saw broken; of what, its caller knows.
+/// A broken invariant without its subject, which the caller adds with `on` or `on_partition`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Seen {
-    /// Who saw it.
     pub checker: Checker,
-    /// The offset of the record that shows it, if one does.
+    /// The offset of the offending record, if there is one.
     pub offset: Option<i64>,
     /// The record, node or client concerned.
     pub detail: Detail,
-    /// What was seen: message, offset, epoch, nodes, in at most five sentences.
+    /// A description of at most five sentences that names the message, offset, epoch and nodes.
     pub text: String,
 }
 
-/// Something that a checker found.
+/// A broken invariant that a checker has detected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Breach {
-    /// Who found it.
     pub checker: Checker,
-    /// What it is about.
     pub subject: Subject,
-    /// The offset of the record that shows it, if one does.
+    /// The offset of the offending record, if there is one.
     pub offset: Option<i64>,
     /// The record, node or client concerned.
     pub detail: Detail,
-    /// How it came to it, as far as the checker can tell.
     pub cause: Cause,
-    /// What was seen, in words.
+    /// A human-readable description.
     pub text: String,
 }
 
 impl Checker {
-    /// This checker saw something that no single record shows.
+    /// Creates an observation that is not tied to a single record.
     pub fn saw(self, text: String) -> Seen {
         Seen { checker: self, offset: None, detail: Detail::None, text }
     }
 
-    /// This checker saw something that the record at an offset shows.
+    /// Creates an observation about the record at `offset`.
     pub fn saw_at(self, offset: i64, text: String) -> Seen {
         Seen { checker: self, offset: Some(offset), detail: Detail::None, text }
     }
@@ -160,20 +150,20 @@ impl Seen {
         Seen { detail, ..self }
     }
 
-    /// What it is about.
+    /// Turns the observation into a violation on `subject`.
     pub fn on(self, subject: Subject) -> Breach {
         let Seen { checker, offset, detail, text } = self;
         Breach { checker, subject, offset, detail, cause: Cause::Unknown, text }
     }
 
-    /// A partition is what it is about.
+    /// Turns the observation into a violation on a partition.
     pub fn on_partition(self, topic: &str, partition: i32) -> Breach {
         self.on(Subject::Partition(topic.to_owned(), partition))
     }
 }
 
 impl Breach {
-    /// The same, with what allows it.
+    /// Marks the violation as exempt.
     pub fn allowed_by(self, excuse: Excuse) -> Breach {
         Breach { cause: Cause::Allowed(excuse), ..self }
     }

@@ -1,10 +1,11 @@
-//! `ExactlyOnce`: what a group consumes in transactions is in one transaction that was committed, and in no second one.
+//! `ExactlyOnce`: a group consumes each record in at most one committed transaction.
 //!
-//! What KIP-98 and KIP-447 promise to programs that consume, transform and produce: the offsets that a transaction consumed
-//! are committed with it, so that nobody of the group begins below them, and a member that the group has given up cannot
-//! commit. A transaction whose end nobody heard is not looked at, and one that was aborted is no trace of anything.
+//! This is the guarantee of KIP-98 and KIP-447 for consume-transform-produce programs: the consumed offsets
+//! are committed with the transaction, so no member of the group restarts below them, and a member that the
+//! group has evicted cannot commit. Aborted transactions and those with an unknown outcome are ignored.
 //!
-//! Kept are ranges of offsets, one for each partition unless markers lie between what was consumed.
+//! Consumed offsets are stored as ranges: one for each partition, unless markers separate the consumed
+//! records.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,22 +14,23 @@ use broker_core::event::TopicPartition;
 
 use super::{Checker, Seen};
 
-/// How many ranges of a partition are kept: whoever goes back does not go back far.
+/// Maximum number of ranges kept for a partition. A consumer that rewinds does not go back far.
 const KEPT: usize = 1_000;
 
-/// What was consumed in committed transactions.
+/// The offsets that were consumed in committed transactions.
 #[derive(Clone, Debug, Default)]
 pub struct ExactlyOnce {
-    /// By group and partition: ranges by their beginning, apart from each other.
+    /// For each group and partition: disjoint ranges, as a map from start to end.
     done: BTreeMap<(Arc<str>, TopicPartition), BTreeMap<i64, i64>>,
-    /// By group and partition: the end of what had been consumed when the committed offset expired.
+    /// For each group and partition: the end of the consumed offsets at the time the committed offset
+    /// expired.
     expired: BTreeMap<(Arc<str>, TopicPartition), i64>,
 }
 
 impl ExactlyOnce {
-    /// A transaction of a member of `group` was committed, which consumed the records before these offsets, each. Where
-    /// one of them had been consumed in another, and what shows it, and whether the
-    /// group's offsets had expired between.
+    /// Records a committed transaction of a member of `group`, which consumed the record just before each of
+    /// `offsets`. If an earlier transaction had consumed one of them, returns the partition, the observation,
+    /// and whether the group's offsets had expired in between.
     pub fn committed(
         &mut self,
         group: &Arc<str>,
@@ -51,12 +53,12 @@ impl ExactlyOnce {
         broken
     }
 
-    /// The topic is another one from now on.
+    /// Forgets the ranges of a deleted topic.
     pub fn topic_deleted(&mut self, topic: &str) {
         self.done.retain(|(_, partition), _| *partition.topic != *topic);
     }
 
-    /// The offset that a group had committed of a partition has expired.
+    /// Records that a group's committed offset for a partition has expired.
     pub fn expired(&mut self, group: &Arc<str>, partition: &TopicPartition) {
         let key = (group.clone(), partition.clone());
         if let Some((_, end)) = self.done.get(&key).and_then(BTreeMap::last_key_value) {
@@ -64,7 +66,8 @@ impl ExactlyOnce {
         }
     }
 
-    /// Somebody sets the offsets of a group, or of any, as he likes.
+    /// Forgets the ranges of a group, or of all groups if `None`, because their offsets may be reset
+    /// arbitrarily.
     pub fn forget(&mut self, group: Option<&Arc<str>>) {
         let stays = |of: &Arc<str>| group.is_some_and(|group| group != of);
         self.done.retain(|(of, _), _| stays(of));
@@ -72,7 +75,7 @@ impl ExactlyOnce {
     }
 }
 
-/// Adds an offset; whether it was new.
+/// Adds an offset and returns true if it was new.
 fn add(ranges: &mut BTreeMap<i64, i64>, offset: i64) -> bool {
     let before = ranges.range(..=offset).next_back().map(|(from, to)| (*from, *to));
     if before.is_some_and(|(_, to)| offset < to) {

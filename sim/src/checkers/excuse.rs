@@ -1,72 +1,75 @@
-//! Why a configuration does not rule something out: each reason, with its words.
+//! The reasons why a guarantee may not apply to a finding, and their labels in reports.
 
 /// The kind of cause that exempts a finding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Excuse {
-    /// Nobody acknowledges anything.
+    /// The producer does not wait for an acknowledgement.
     AcksZero,
-    /// The leader alone acknowledges.
+    /// Only the leader acknowledges a write.
     AcksOne,
-    /// What is sent again may be there twice, or behind what was sent after it.
+    /// A retried batch may be duplicated, or be appended after later batches.
     NotIdempotent,
-    /// Somebody was elected who did not have everything.
+    /// A replica that lacked records was elected.
     UncleanElection,
-    /// What was not flushed may be gone.
+    /// Unflushed data may be lost.
     PowerLoss,
-    /// So may what was flushed.
+    /// Even flushed data may be lost.
     LyingSyncs,
     /// A disk was replaced by an empty one.
     WipedDisk,
-    /// A disk was replaced by one with what it held before.
+    /// A disk was replaced by an earlier snapshot of itself.
     StaleDisk,
-    /// What is read is not what was written.
+    /// Data on a disk was corrupted.
     FlippedBit,
     /// An IO error took a log directory offline.
     FailedDisk,
-    /// The loss of one replica may be the loss of all.
+    /// Without eligible leader replicas, a loss on one replica can spread to all of them.
     WithoutElr,
-    /// Who reads uncommitted records may read what was aborted.
+    /// A `read_uncommitted` consumer may read aborted records.
     ReadsUncommitted,
-    /// Two processes may own one partition.
+    /// Two processes with the same `group.instance.id` may own the same partition.
     SharedInstance,
-    /// So they may if one was told of a new assignment while it committed for the old one: it takes that over first.
+    /// Two members may own a partition if one received a new assignment while committing for the old one,
+    /// which it applies first.
     OutdatedAssignment,
-    /// What is late may end another transaction of the same producer.
+    /// A delayed request may end another transaction of the same producer.
     OneEpoch,
-    /// A late batch may open a transaction that nobody ends.
+    /// A delayed batch may open a transaction that is never ended.
     Unverified,
-    /// A late copy of a batch may be appended again.
+    /// A delayed copy of a batch may be appended again once the producer's state has expired.
     Forgotten,
-    /// So may a batch that is not the producer's last one, after the leader was started again.
+    /// After the leader has restarted, a batch other than the producer's last one may be appended again.
     LastBatchOnly,
-    /// A message may be there twice although each producer sent it once.
+    /// A command sent the same message, so it is there twice although each producer sent it once.
     ByHand,
-    /// A copy may be there twice.
+    /// Two groups copy the same messages into the topic.
     CopiedTwice,
-    /// So may one that comes by another topic as well, or comes back.
+    /// A message also reaches the topic through another topic, or through a cycle.
     SeveralWays,
-    /// Nothing is promised of a topic's records any more.
+    /// No guarantee covers the records of a deleted topic.
     TopicDeleted,
-    /// A consumer begins where it is told to.
+    /// A consumer continues at the position that `auto.offset.reset` selects.
     OutOfRange,
-    /// A group whose offsets have expired begins anew.
+    /// A group whose offsets have expired starts over.
     OffsetsExpired,
-    /// So does one whose offsets somebody has set or deleted.
+    /// A group whose offsets were reset or deleted starts over.
     OffsetsReset,
-    /// A replica that was away for longer never hears how a transaction ended.
+    /// A replica that was out of the ISR for longer than markers are retained never learns how a transaction
+    /// ended.
     MarkersDeleted,
-    /// A leader commits by the old value until it hears of the new one.
+    /// A leader commits under the old value until it has applied the new one.
     MinIsrRaised,
-    /// Who was removed as a replica has stayed eligible, and came back.
+    /// A removed replica stayed in the ELR and was added again.
     StayedEligible,
-    /// A commit without an answer was tried again, and came last.
+    /// A commit that got no response was retried, and arrived after a later commit.
     LateCommit,
-    /// Unread is not lost: nobody promised that a partition can always be read.
+    /// A message that could not be read is not known to be lost: there is no guarantee that a partition is
+    /// always readable.
     Unreadable,
 }
 
 impl Excuse {
-    /// The words that reports and JSON use; scripts may compare them.
+    /// Returns the label used in reports and JSON. Scripts may compare it.
     pub const fn words(self) -> &'static str {
         match self {
             Excuse::AcksZero => "acks=0",
@@ -104,7 +107,7 @@ impl Excuse {
 }
 
 impl Excuse {
-    /// Whether something that was acknowledged may be gone: then whatever keeps more of it may help.
+    /// Returns true if acknowledged data may have been lost, in which case more durable settings may help.
     pub const fn is_of_data(self) -> bool {
         match self {
             Excuse::AcksZero

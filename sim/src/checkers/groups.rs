@@ -1,15 +1,17 @@
-//! Groups: who owns what, and how far a group has come.
+//! Invariants of consumer groups: partition ownership and committed offsets.
 //!
-//! - `SingleOwnerPerGeneration`: in a generation (classic) or an epoch (KIP-848) of a group nobody owns a partition that
-//!   another member owns, neither as the coordinator assigns it, nor as the members themselves were told. Who has not
-//!   heard of the newest generation yet still owns what it had in its own.
-//! - `CommittedOffsetMonotonic`: a committed offset does not go back unless somebody asked for it: a command that resets
-//!   offsets or deletes them, or a consumer whose position was out of its partition's range or in a part of the log
-//!   that was cut off. A commit that its member never heard of is let through: Kafka compares the member and its
-//!   generation, and no offsets (`OffsetMetadataManager.validateOffsetCommit`), so one that was long on its way may come
-//!   behind the next. Each may do so once, until another member has the partition.
+//! - `SingleOwnerPerGeneration`: within one generation (classic protocol) or epoch (KIP-848) of a group, no
+//!   two members own the same partition, either in the coordinator's assignment or in the assignments that
+//!   the members received. A member that has not learned of the newest generation still owns the partitions
+//!   of its own generation.
+//! - `CommittedOffsetMonotonic`: a committed offset decreases only on request: after a command that resets or
+//!   deletes offsets, or after a consumer's position was out of range or in a truncated part of the log. A
+//!   commit that got no response is exempt: Kafka validates the member and its generation but not the offsets
+//!   (`OffsetMetadataManager.validateOffsetCommit`), so a delayed commit may arrive after the next one. Each
+//!   such commit is exempt once, and only until another member owns the partition.
 //!
-//! What is kept is what the members own now and the last offset of each partition: memory and work do not grow with time.
+//! Only the current ownership and the last offset of each partition are kept, so memory and work do not grow
+//! with time.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,17 +26,17 @@ use crate::world::{ProcId, SimTime};
 
 #[derive(Clone, Debug, Default)]
 struct Group {
-    /// How often a group of this name was made: each counts its generations from the beginning.
+    /// The number of times that a group of this name was created. Generations restart with each incarnation.
     made: u32,
-    /// By the member's process.
+    /// Keyed by the member's process.
     members: SortedMap<usize, Member>,
     /// The committed offsets, each with the time of its commit.
     committed: SortedMap<TopicPartition, (i64, SimTime)>,
-    /// How far transactions have come: they commit offsets without a commit of their own.
+    /// The offsets that transactions have reached. Transactions commit offsets without a separate commit.
     copied: SortedMap<TopicPartition, i64>,
-    /// Partitions whose next commit may be a lower one.
+    /// Partitions whose next commit may have a lower offset.
     set_back: SortedSet<TopicPartition>,
-    /// What was committed and never answered, and how often: each may come late once.
+    /// Commits that got no response, with their count. Each may arrive late once.
     unanswered: SortedMap<(TopicPartition, i64), u32>,
     /// The process that was assigned each partition last, with its generation.
     last_owners: BTreeMap<TopicPartition, (usize, (u32, i32))>,
@@ -42,13 +44,13 @@ struct Group {
 
 #[derive(Clone, Debug, Default)]
 struct Member {
-    /// Of which of the groups of this name, and which one.
+    /// The group's incarnation and the generation within it.
     generation: (u32, i32),
     joined_at: SimTime,
     owned: SortedSet<TopicPartition>,
-    /// What it took over although the coordinator had given it to others meanwhile.
+    /// Partitions that the member took over although the coordinator had already reassigned them.
     outdated: SortedSet<TopicPartition>,
-    /// The partitions that it has owned since before their topic was deleted.
+    /// Partitions that the member has owned since before their topic was deleted.
     predating: SortedSet<TopicPartition>,
 }
 
@@ -64,14 +66,11 @@ impl Group {
     }
 }
 
-/// A group that consumes a topic's records again, though nothing went wrong.
+/// A group that legitimately consumes a topic's records again.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Anew {
-    /// Which group.
     pub group: Arc<str>,
-    /// Whose records.
     pub topic: Arc<str>,
-    /// Why.
     pub excuse: Excuse,
 }
 
@@ -79,24 +78,26 @@ pub struct Anew {
 #[derive(Clone, Debug, Default)]
 pub struct Groups {
     groups: SortedMap<Arc<str>, Group>,
-    /// Whose committed offsets are judged; absent: everybody's.
+    /// The groups whose committed offsets are checked; `None` means all.
     judged: Option<SortedSet<Arc<str>>>,
-    /// The processes that run now and may reset or delete offsets, each with the group that it names; absent: any.
+    /// The running processes that may reset or delete offsets, each with the group that it names; `None`
+    /// means any group.
     resetting: SortedMap<ProcId, Option<Arc<str>>>,
     /// The group and the group.instance.id of each static member's process.
     instances: SortedMap<usize, (String, String)>,
-    /// The time of the present event.
+    /// The time of the current event.
     pub now: SimTime,
-    /// By process: the group that it joined last.
+    /// The group that each process joined last.
     group_of: SortedMap<usize, Arc<str>>,
     once: ExactlyOnce,
-    /// Groups that begin anew in a topic, and why.
+    /// Offset resets that have not been taken yet.
     anew: Vec<Anew>,
     breaches: Vec<Breach>,
 }
 
 impl Groups {
-    /// Of the groups of a scenario's clients. Beside a hostile client only those are judged.
+    /// Creates the checker for a scenario. If there is a hostile client, only the groups of the other clients
+    /// are checked.
     pub fn of(scenario: &Scenario) -> Groups {
         let mut groups = Groups::default();
         if scenario.clients.iter().any(|client| matches!(client.kind, ClientKind::Hostile { .. })) {
@@ -105,7 +106,8 @@ impl Groups {
         groups
     }
 
-    /// Judges the committed offsets of these groups only: others belong to a client that commits whatever it likes.
+    /// Restricts the checks of committed offsets to these groups. Other groups belong to a client that
+    /// commits arbitrary offsets.
     pub fn judge_only(&mut self, groups: impl IntoIterator<Item = Arc<str>>) {
         self.judged = Some(groups.into_iter().collect());
     }
@@ -138,13 +140,13 @@ impl Groups {
         found
     }
 
-    /// Hears what a broker said.
+    /// Handles an event of a broker.
     pub fn hear(&mut self, event: &Event) {
         match event {
             Event::GroupAssigned { group, generation, members } => self.assigned(group, *generation, members),
             Event::OffsetsCommitted { group, offsets } => self.committed(group, offsets),
             Event::OffsetsRemoved { group, partitions } => {
-                // Where nobody asked, they have expired.
+                // Offsets that were removed without a request have expired.
                 let reset = self.is_reset(group);
                 for partition in partitions {
                     if !reset {
@@ -158,7 +160,7 @@ impl Groups {
             }
             Event::GroupStateChanged { group, from: None, .. } => self.group(group).made += 1,
             Event::GroupDeleted { group } => {
-                // Who deletes a group deletes its offsets.
+                // Deleting a group deletes its offsets.
                 let gone = self.groups.remove(group).unwrap_or_default();
                 let topics: SortedSet<Arc<str>> =
                     gone.committed.keys().chain(gone.copied.keys()).map(|at| at.topic.clone()).collect();
@@ -176,12 +178,12 @@ impl Groups {
         }
     }
 
-    /// The groups that began anew since the last call.
+    /// Returns the offset resets since the last call.
     pub fn take_anew(&mut self) -> Vec<Anew> {
         std::mem::take(&mut self.anew)
     }
 
-    /// A topic is gone: its offsets count from 0 again if there is another one of its name.
+    /// Forgets the offsets of a deleted topic. They start from 0 again in a new topic of the same name.
     pub fn topic_deleted(&mut self, topic: &str) {
         for group in self.groups.values_mut() {
             group.committed.retain(|partition, _| *partition.topic != *topic);
@@ -193,7 +195,7 @@ impl Groups {
         self.once.topic_deleted(topic);
     }
 
-    /// A process is a member of a generation.
+    /// Records that a process has joined a generation.
     pub fn joined(&mut self, process: usize, group: &Arc<str>, generation: i32) {
         let now = self.now;
         let state = self.group(group);
@@ -206,7 +208,7 @@ impl Groups {
         }
     }
 
-    /// A process's transaction was committed, in which it consumed the records before these offsets.
+    /// Records a process's committed transaction, which consumed the records before these offsets.
     pub fn transaction_committed(&mut self, process: usize, offsets: &[(TopicPartition, i64)]) {
         let Some(group) = self.group_of.get(&process).cloned() else { return };
         self.group(&group).copied.extend(offsets.iter().cloned());
@@ -221,7 +223,8 @@ impl Groups {
         }
     }
 
-    /// All that a process owns now, and what of it was given to others before it took it over.
+    /// Records all partitions that a process owns now. `outdated` lists those that had already been
+    /// reassigned when it took them over.
     pub fn owns(
         &mut self,
         process: usize,
@@ -255,7 +258,7 @@ impl Groups {
         }
     }
 
-    /// A process gives partitions up, or has lost them.
+    /// Records that a process has revoked or lost partitions.
     pub fn gives_up(&mut self, process: usize, group: &Arc<str>, partitions: &[TopicPartition]) {
         if let Some(member) = self.group(group).members.get_mut(&process) {
             member.owned.retain(|partition| !partitions.contains(partition));
@@ -263,22 +266,22 @@ impl Groups {
         }
     }
 
-    /// A process is gone.
+    /// Removes a process that has exited.
     pub fn gone(&mut self, process: usize) {
         for group in self.groups.values_mut() {
             group.members.remove(&process);
         }
     }
 
-    /// A consumer's position was set because the log does not have what it wanted to read: what it commits next may
-    /// lie before what was committed.
+    /// Records that a consumer's position was reset because the log lacks the requested offset. Its next
+    /// commit may be lower than the previous one.
     pub fn set_back(&mut self, process: usize, partition: &TopicPartition) {
         if let Some(group) = self.group_of.get(&process).cloned() {
             self.group(&group).set_back.insert(partition.clone());
         }
     }
 
-    /// No answer came to a commit of a member: it may still come to the coordinator.
+    /// Records a commit that got no response. It may still reach the coordinator.
     pub fn unanswered(&mut self, process: usize, group: &Arc<str>, offsets: &[(TopicPartition, i64)]) {
         let group = self.group(group);
         for commit in offsets {
@@ -299,31 +302,32 @@ impl Groups {
         }
     }
 
-    /// A process that may reset or delete offsets runs from now on: those of a group, or of any.
+    /// Records the start of a process that may reset or delete the offsets of a group, or of any group if
+    /// `None`.
     pub fn reset_begins(&mut self, who: ProcId, group: Option<&str>) {
         let group: Option<Arc<str>> = group.map(Arc::from);
         self.once.forget(group.as_ref());
         self.resetting.insert(who, group);
     }
 
-    /// A process is gone. If it was such a one, what it asked for is done.
+    /// Records the exit of a process. If it was resetting offsets, the reset is complete.
     pub fn reset_ends(&mut self, who: ProcId) {
         if let Some(group) = self.resetting.remove(&who) {
             self.once.forget(group.as_ref());
         }
     }
 
-    /// Whether somebody may just be setting a group's offsets.
+    /// Returns true if a running process may be resetting the group's offsets.
     fn is_reset(&self, group: &Arc<str>) -> bool {
         self.resetting.values().any(|named| named.as_ref().is_none_or(|named| named == group))
     }
 
-    /// Whether `take` has anything to give.
+    /// Returns true if `take` would return any violations.
     pub fn is_broken(&self) -> bool {
         !self.breaches.is_empty()
     }
 
-    /// What was broken since the last call.
+    /// Returns the violations since the last call.
     pub fn take(&mut self) -> Vec<Breach> {
         std::mem::take(&mut self.breaches)
     }
@@ -332,7 +336,7 @@ impl Groups {
         if !self.groups.contains_key(name) {
             self.groups.insert(name.clone(), Group::default());
         }
-        self.groups.get_mut(name).expect("it was just put there")
+        self.groups.get_mut(name).expect("the group was inserted above")
     }
 
     fn assigned(&mut self, group: &Arc<str>, generation: i32, members: &[GroupAssignment]) {
@@ -392,8 +396,8 @@ impl Groups {
         }
     }
 
-    /// A coordinator that was succeeded says so late of what was written before, or of what will be lost: the offset does not
-    /// go back by that, and who commits after it may not go back behind it.
+    /// Handles a commit that a superseded coordinator reports late, which was either written earlier or will
+    /// be lost. It never lowers the known offset, but later commits must not fall below it.
     pub fn committed_late(&mut self, name: &Arc<str>, offsets: &[(TopicPartition, i64)]) {
         let group = self.group(name);
         for (partition, offset) in offsets {
@@ -419,7 +423,7 @@ impl Groups {
     }
 }
 
-/// The group of a client.
+/// Returns the consumer group of a client.
 fn group_of(client: &Client) -> Option<&str> {
     match &client.kind {
         ClientKind::Consumer { group, .. } => group.as_deref(),

@@ -1,8 +1,8 @@
-//! Which topic of a name a broker speaks of: a topic may be deleted, and another of its name be made (KIP-516).
+//! Distinguishes incarnations of a topic: a topic may be deleted and recreated with the same name (KIP-516).
 //!
-//! A deletion is committed by the controller, and brokers hear of it later, one after the other: until then they append
-//! to a log of which nobody expects anything any more. What they say of it is no news of the next topic of that name.
-//! A topic's id tells them apart, and a broker tells it when it opens a log.
+//! The controller commits a deletion, and the brokers apply it later, one by one. Until then they append to a
+//! log that no guarantee covers, and their events must not be attributed to the next topic of that name. The
+//! topic id identifies the incarnation, and a broker reports it when it opens a log.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,17 +10,17 @@ use std::sync::Arc;
 use broker_core::event::{Event, TopicPartition, Uuid};
 use wire::sorted::{SortedMap, SortedSet};
 
-/// The topics that there are, and those that there were.
+/// The ids of the current and the deleted topics.
 #[derive(Clone, Debug, Default)]
 pub struct Incarnations {
     current: SortedMap<Arc<str>, Uuid>,
     gone: SortedSet<Uuid>,
-    /// By broker and partition: of which topic the log is that was opened last.
+    /// For each broker and partition: the topic id of the log that it opened last.
     held: BTreeMap<(i32, TopicPartition), Uuid>,
 }
 
 impl Incarnations {
-    /// Hears what a node said. The topic of a name is gone if that is what it tells.
+    /// Handles an event of a node. Returns the name of a topic if the event shows that it was deleted.
     pub fn hear(&mut self, node: i32, event: &Event) -> Option<Arc<str>> {
         match event {
             Event::TopicCreated { topic, topic_id, .. } => self.is_now(topic, *topic_id),
@@ -37,7 +37,8 @@ impl Incarnations {
         }
     }
 
-    /// What a controller finds committed: the topics that there are. Gives the names of those that are gone.
+    /// Replaces the current topics with those in a controller's committed metadata. Returns the names of the
+    /// deleted ones.
     pub fn refreshed<'a>(&mut self, topics: impl Iterator<Item = (&'a Arc<str>, Uuid)>) -> Vec<Arc<str>> {
         let topics: SortedMap<Arc<str>, Uuid> = topics.map(|(name, id)| (name.clone(), id)).collect();
         let lost =
@@ -48,7 +49,7 @@ impl Incarnations {
         gone.into_iter().map(|(name, _)| name).collect()
     }
 
-    /// Whether a broker speaks of a replica of a topic that is gone.
+    /// Returns true if a broker's event concerns a replica of a deleted topic.
     #[inline]
     pub fn is_past(&self, node: i32, event: &Event) -> bool {
         if self.gone.is_empty() {
@@ -63,13 +64,13 @@ impl Incarnations {
         self.held.get(&(node, replica.clone())).is_some_and(|id| self.gone.contains(id))
     }
 
-    /// Whether a broker's replica may be one of the topic that there is now.
+    /// Returns true if a broker's replica may belong to the current incarnation of its topic.
     pub fn is_present(&self, node: i32, at: &TopicPartition) -> bool {
         let held = self.held.get(&(node, at.clone()));
         held.is_none_or(|id| self.current.get(&at.topic).is_none_or(|current| current == id))
     }
 
-    /// The topic of a name has this id; the one before is gone, if there was another.
+    /// Sets the current id of a topic. Returns its name if this replaces an earlier incarnation.
     fn is_now(&mut self, topic: &Arc<str>, id: Uuid) -> Option<Arc<str>> {
         if self.gone.contains(&id) || self.current.get(topic) == Some(&id) {
             return None;
@@ -105,7 +106,7 @@ mod tests {
         Event::LogFlushed { partition: tp(), up_to: 7 }
     }
 
-    /// One topic on two brokers.
+    /// Returns the state with one topic on two brokers.
     fn begun() -> Incarnations {
         let mut all = Incarnations::default();
         assert_eq!(all.hear(101, &created(FIRST)), None);
@@ -126,7 +127,7 @@ mod tests {
         assert_eq!(all.hear(1, &opened(SECOND)), None);
         assert!(!all.is_past(1, &flushed()) && all.is_past(2, &flushed()));
         assert!(all.is_present(1, &tp()) && !all.is_present(2, &tp()) && all.is_present(3, &tp()));
-        // Broker 2 starts again before it has heard of anything, and finds the old log.
+        // Broker 2 restarts before it has applied the deletion, and opens the old log.
         assert_eq!(all.hear(2, &opened(FIRST)), None);
         assert!(all.is_past(2, &flushed()) && all.is_past(2, &opened(FIRST)));
     }

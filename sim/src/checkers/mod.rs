@@ -1,7 +1,8 @@
-//! Checkers: what must hold of replicas and controllers after every step, and of the clients' history at the end.
+//! Checkers: invariants of replicas and controllers that are checked after every step, and checks of the
+//! clients' history at the end.
 //!
-//! A checker reports what it finds, as a [`Breach`]. A finding is a broken guarantee unless there is [`evidence`]
-//! that exempts its record. The [`judge::Judge`] owns the checkers and the evidence.
+//! A checker reports a [`Violation`]. It counts as a broken guarantee unless there is [`evidence`] that
+//! exempts its record. [`suite::Checkers`] owns the checkers and the evidence.
 
 mod breach;
 pub mod evidence;

@@ -1,14 +1,15 @@
-//! Where each client is in each partition: `poll-skip`, `nonmonotonic-poll`, `int-poll-skip`, `int-nonmonotonic-poll` and
-//! `nonmonotonic-send`, found while clients tell what they do.
+//! Tracks each client's position in each partition to detect `poll-skip`, `nonmonotonic-poll`,
+//! `int-poll-skip`, `int-nonmonotonic-poll` and `nonmonotonic-send` online.
 //!
-//! The names are those of Jepsen's Kafka workload. It looks at a whole history and knows an order of values; here the
-//! offsets themselves are compared as they come, so that a client and a partition cost one number, however long they go
-//! on. A gap in the offsets of a consumer is no anomaly by itself: markers, aborted and compacted records take offsets
-//! too. [`History`] says whether something that was to be read lies in it.
+//! The names are those of Jepsen's Kafka workload, which analyzes a complete history with a known order of
+//! values. Here the offsets are compared as they arrive, so memory is constant for each client and partition.
+//! A gap in a consumer's offsets is not an anomaly by itself, because markers and aborted or compacted
+//! records occupy offsets too. [`History`] determines whether the gap holds a record that should have been
+//! read.
 //!
-//! A position that the client set itself (a committed offset, the start, a reset) is a new beginning. So a consumer that
-//! gets its partition back from its group and begins where the last commit was does nothing wrong; nor does a program
-//! that aborts its transaction and consumes the same again.
+//! Tracking restarts when a client sets its own position (from a committed offset, the log start or a reset).
+//! It is therefore no anomaly if a consumer regains a partition and resumes at the last commit, or if a
+//! client aborts its transaction and consumes the same records again.
 
 use std::collections::BTreeMap;
 
@@ -18,15 +19,14 @@ use wire::drive::Instant;
 use super::history::{History, Message, PartitionIndex};
 use super::{Breach, Cause, Checker, Detail};
 
-/// A client and a partition.
 type Place = (usize, PartitionIndex);
 
-/// How far a consumer is.
+/// A consumer's position in a partition.
 #[derive(Clone, Copy, Debug)]
 struct Position {
-    /// The last offset that it got.
+    /// The last offset received.
     last: i64,
-    /// The last offset that it got outside of the transaction that is open.
+    /// The last offset received before the open transaction.
     kept: Option<i64>,
 }
 
@@ -34,14 +34,14 @@ struct Position {
 #[derive(Clone, Debug, Default)]
 pub struct Positions {
     polled: BTreeMap<Place, Position>,
-    /// By producer and partition: the acknowledged message with the highest number, and its offset.
+    /// For each producer and partition: the acknowledged message with the highest number, and its offset.
     sent: BTreeMap<Place, (Made, i64)>,
     breaches: Vec<Breach>,
 }
 
 impl Positions {
-    /// A consumer got records of a partition. `matters` says whether an offset that it did not get holds something that it
-    /// should have got.
+    /// Checks the records of a poll. `matters` returns true if a skipped offset holds a record that the
+    /// consumer should have received.
     pub fn polled(
         &mut self,
         client: usize,
@@ -77,7 +77,7 @@ impl Positions {
         }
     }
 
-    /// The record at `last` was not followed by the next offset: it must be the next one that is there.
+    /// Checks a jump from `last` to `next`, which is legal only if it goes forward and skips no record.
     #[inline(never)]
     fn follows(
         &mut self,
@@ -102,17 +102,17 @@ impl Positions {
         self.breaches.push(seen.with(Detail::Poll { client, last, next }).on_partition(&topic, partition));
     }
 
-    /// A consumer's position was set: what it gets next need not follow what it got.
+    /// Records that a consumer's position was set, so its next poll need not continue the previous one.
     pub fn set(&mut self, client: usize, at: PartitionIndex) {
         self.polled.remove(&(client, at));
     }
 
-    /// A client's process is gone, and the next one begins anew.
+    /// Forgets the positions of a client whose process has exited.
     pub fn gone(&mut self, client: usize) {
         self.polled.retain(|(known, _), _| *known != client);
     }
 
-    /// A program's transaction ended. What it consumed in one that was not committed it consumes again.
+    /// Records the end of a client's transaction. Unless it committed, the client consumes its records again.
     pub fn transaction_ended(&mut self, client: usize, committed: bool) {
         self.polled.retain(|(known, _), position| {
             if *known != client {
@@ -153,7 +153,7 @@ impl Positions {
         let detail = Detail::Order { message: message(first), other: (message(number), offset) };
         let breach =
             Checker::NonmonotonicSend.saw_at(base, text).with(detail).on_partition(&topic, partition);
-        // An offset that is given again was another message's before: its log was cut. Where offsets go on, later messages
+        // A reused offset means that the log was truncated. If the offsets increase instead, later messages
         // were appended first.
         let cause = if base > offset { Cause::Overtaken } else { Cause::Unknown };
         self.breaches.push(Breach { cause, ..breach });
@@ -164,18 +164,18 @@ impl Positions {
         self.sent.get(&(producer as usize, at)).map(|(made, _)| made.at)
     }
 
-    /// A topic was deleted: its partitions begin anew if there is another one of its name.
+    /// Forgets the positions in a deleted topic.
     pub fn topic_deleted(&mut self, topic: &str, history: &History) {
         self.polled.retain(|(_, at), _| history.name(*at).0 != topic);
         self.sent.retain(|(_, at), _| history.name(*at).0 != topic);
     }
 
-    /// Whether something was found since the last [`Positions::take`].
+    /// Returns true if [`Positions::take`] would return any violations.
     pub fn is_broken(&self) -> bool {
         !self.breaches.is_empty()
     }
 
-    /// What was found since the last call.
+    /// Returns the violations since the last call.
     pub fn take(&mut self) -> Vec<Breach> {
         std::mem::take(&mut self.breaches)
     }
@@ -191,7 +191,7 @@ mod tests {
         offsets.iter().map(|&offset| PolledRecord { offset, message }).collect()
     }
 
-    /// A partition with messages at the offsets 0 to 9, but for 5.
+    /// Returns a partition with messages at offsets 0 to 9, except 5.
     fn partition() -> (History, PartitionIndex) {
         let mut history = History::default();
         let at = history.partition("t", 0);

@@ -1,18 +1,19 @@
-//! Transactions as their clients see them: all of one is there, or nothing.
+//! Checks the atomicity and isolation of transactions as clients observe them.
 //!
-//! A program tells when a transaction began, at which offsets its records were acknowledged, and how it ended. What somebody
-//! read of one that was aborted is Jepsen's `G1a`, also where he had asked for everything: then nobody had promised
-//! otherwise. A program that reads what its own open transaction has written is Jepsen's `precommitted-read`. At the end,
-//! who reads everything that is committed finds all records of a transaction whose commit was acknowledged, and of one whose
-//! end nobody heard all or none; what compaction took away is not missed.
+//! A transactional client reports when a transaction starts, at which offsets its records were acknowledged,
+//! and how it ended. A read of an aborted record is Jepsen's `G1a`; it is reported but exempt for a
+//! `read_uncommitted` consumer. A client that reads records of its own open transaction is Jepsen's
+//! `precommitted-read`. The final `read_committed` read must find all records of a transaction whose commit
+//! was acknowledged, and all or none of a transaction with an unknown outcome. Records removed by compaction
+//! do not count as missing.
 //!
-//! Who reads committed transactions gets nothing before it is decided (`ReadCommitted`). A commit is visible before its
-//! producer hears of it, so a read is judged by the markers that brokers have appended ([`Transactions::marker`]): one that
-//! commits lies behind the record, or it was read too early. Where a producer's id is not known, it is judged when the
-//! transaction's end is.
+//! A `read_committed` consumer must not receive a record before its transaction is decided (`ReadCommitted`).
+//! A commit becomes visible before its producer gets the response, so reads are checked against the markers
+//! that brokers have appended ([`Transactions::marker`]): a commit marker must follow the record, or the read
+//! was too early. If the producer id is unknown, the read is checked when the transaction ends.
 //!
-//! [`Hanging`] looks at the brokers at the end: a transaction that is open in a log is one that a coordinator knows, and
-//! will end.
+//! [`OpenTransactions`] inspects the brokers at the end of a run: every transaction that is open in a log
+//! must be known to a coordinator, which will end it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,56 +21,54 @@ use super::Checker;
 use super::history::{FinalRead, History, PartitionIndex};
 use crate::world::SimTime;
 
-/// Who reads a record.
+/// The kind of consumer that reads a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reader {
-    /// Somebody with isolation.level=read_committed.
+    /// A consumer with `isolation.level=read_committed`.
     Committed,
-    /// Somebody who wants to see everything, with isolation.level=read_uncommitted.
+    /// A consumer with `isolation.level=read_uncommitted`.
     Uncommitted,
-    /// The reader of everything that is committed, at the end of the run.
+    /// The `read_committed` reader at the end of the run.
     Final,
 }
 
-/// How a transaction ended, as far as its program knows.
+/// The end of a transaction, as far as its client knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fate {
-    /// It has not ended, or nobody lived to hear how.
+    /// The transaction is still open, or its outcome is unknown.
     Open,
     /// The commit was acknowledged.
     Committed,
-    /// It was aborted.
+    /// The transaction was aborted.
     Aborted,
 }
 
-/// What was found.
+/// An anomaly that involves a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
-    /// What it is.
     pub checker: Checker,
-    /// Where.
     pub at: PartitionIndex,
-    /// The offset of the record that was read, or was not.
+    /// The offset of the record that was read, or that is missing.
     pub offset: i64,
-    /// Whose transaction, and which.
+    /// The transactional id and the number of the transaction.
     pub transaction: (String, u64),
-    /// Who read it wanted to see everything.
+    /// True if the reader has `isolation.level=read_uncommitted`.
     pub uncommitted: bool,
     /// The outcome of that transaction. After a loss, the offset can belong to another one too.
     pub outcome: Outcome,
 }
 
-/// The outcome of a transaction for one of its records, as its program and as the log have it.
+/// The outcome of a transaction for one of its records, according to its client and to the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outcome {
     /// The transactional id.
     pub id: String,
     /// The time at which the transaction began.
     pub began: SimTime,
-    /// The begin of the id's last transaction that had been committed by then. A coordinator that loses its state after
-    /// this time can still end the wrong transaction.
+    /// The start of the id's last transaction that had been committed by then. A coordinator that loses its
+    /// state after this time can still end the wrong transaction.
     pub since: SimTime,
-    /// The end that the program saw.
+    /// The outcome that the client saw.
     pub fate: Fate,
     /// The offset of the producer's next marker after the record, and whether it commits.
     pub marker: Option<(i64, bool)>,
@@ -82,72 +81,73 @@ struct Transaction {
     since: SimTime,
     number: u64,
     fate: Fate,
-    /// Its producer's id, once a coordinator has told it.
+    /// The producer id, once a coordinator has reported it.
     producer: Option<i64>,
-    /// Its records, and who read each.
+    /// The transaction's records, with their reads.
     records: BTreeMap<(PartitionIndex, i64), Read>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Read {
-    /// By who reads committed transactions.
+    /// Reads by `read_committed` consumers.
     committed: Known,
-    /// By who wants to see everything.
+    /// Reads by `read_uncommitted` consumers.
     uncommitted: Known,
-    /// By the reader at the end.
+    /// True if the final read found the record.
     finally: bool,
-    /// That it was read too early was told.
+    /// True if a premature read has been reported.
     early: bool,
 }
 
-/// What is known of a record and one kind of readers.
+/// The reads of one record at one isolation level.
 #[derive(Clone, Copy, Debug, Default)]
 struct Known {
     read: bool,
-    /// It was aborted, and that it was read was told.
+    /// True if an aborted read has been reported.
     told: bool,
 }
 
 /// The transactions of a run.
 #[derive(Clone, Debug, Default)]
 pub struct Transactions {
-    /// The topics into which programs write in transactions.
+    /// The topics that transactional clients write to.
     topics: BTreeSet<String>,
-    /// By number, without those of which nothing is left.
+    /// The transactions by index, except finished ones that have no records left.
     all: BTreeMap<usize, Transaction>,
     next: usize,
-    /// The one that each program is in, by the program's place.
+    /// The open transaction of each client, by client index.
     current: BTreeMap<usize, usize>,
-    /// By where a record lies.
+    /// The transaction of the record at each partition and offset.
     of_record: BTreeMap<(PartitionIndex, i64), usize>,
-    /// By transactional id: its producer's id.
+    /// The producer id of each transactional id.
     producers: BTreeMap<String, i64>,
-    /// By producer id: the transactional id, including ids that have another producer id by now.
+    /// The transactional id of each producer id, including producer ids that have since been replaced.
     ids: BTreeMap<i64, String>,
-    /// By transactional id: the begin of its last committed transaction.
+    /// The start time of each transactional id's last committed transaction.
     last_committed: BTreeMap<String, SimTime>,
-    /// By partition and producer: the offsets of its markers, rising, and whether each commits.
+    /// For each partition and producer: the offsets of its markers in ascending order, and whether each
+    /// commits.
     markers: BTreeMap<(PartitionIndex, i64), Vec<(i64, bool)>>,
     findings: Vec<Finding>,
 }
 
 impl Transactions {
-    /// Of programs that write into these topics.
+    /// Creates the checker for clients that write to these topics.
     pub fn of(topics: impl IntoIterator<Item = String>) -> Transactions {
         Transactions { topics: topics.into_iter().collect(), ..Transactions::default() }
     }
 
-    /// Whether a program writes into a topic in transactions.
+    /// Returns true if a transactional client writes to the topic.
     pub fn writes_to(&self, topic: &str) -> bool {
         self.topics.contains(topic)
     }
 
-    /// Whether any record of a transaction is known.
+    /// Returns true if any transactional record is known.
     pub fn has_records(&self) -> bool {
         !self.of_record.is_empty()
     }
 
-    /// A program began a transaction.
+    /// Records the start of a client's transaction.
     pub fn began(&mut self, program: usize, whose: &str, number: u64, began: SimTime) {
         self.current.insert(program, self.next);
         let since = self.last_committed.get(whose).copied().unwrap_or_default();
@@ -157,7 +157,7 @@ impl Transactions {
         self.next += 1;
     }
 
-    /// A coordinator told the producer's id of a transactional id.
+    /// Records the producer id that a coordinator assigned to a transactional id.
     pub fn producer(&mut self, transactional_id: &str, producer: i64) {
         if self.producers.get(transactional_id) != Some(&producer) {
             self.producers.insert(transactional_id.to_owned(), producer);
@@ -165,10 +165,10 @@ impl Transactions {
         }
     }
 
-    /// A leader appended the marker that ends a producer's transaction in a partition.
+    /// Records the marker with which a leader ended a producer's transaction in a partition.
     pub fn marker(&mut self, at: PartitionIndex, producer: i64, offset: i64, commits: bool) {
         let markers = self.markers.entry((at, producer)).or_default();
-        // One that no follower had got is written again by the next leader, perhaps somewhere else.
+        // A marker that was not replicated is written again by the next leader, possibly at another offset.
         markers.truncate(markers.partition_point(|(known, _)| *known < offset));
         let since = markers.last().map_or(i64::MIN, |(before, _)| before + 1);
         markers.push((offset, commits));
@@ -183,9 +183,9 @@ impl Transactions {
         }
     }
 
-    /// A record turned out to be of an aborted transaction: whoever has read it by now is told of.
+    /// Reports the earlier reads of a record whose transaction has turned out to be aborted.
     fn aborted(&mut self, index: usize, at: PartitionIndex, offset: i64) {
-        let transaction = self.all.get_mut(&index).expect("it has a record");
+        let transaction = self.all.get_mut(&index).expect("a transaction is kept while it has records");
         let Some(read) = transaction.records.get_mut(&(at, offset)) else { return };
         let is_new = |known: &mut Known| known.read && !std::mem::replace(&mut known.told, true);
         for (is_new, uncommitted) in
@@ -197,10 +197,10 @@ impl Transactions {
         }
     }
 
-    /// So many records of the program's transaction were acknowledged from `base` on.
+    /// Records that `count` records of the client's transaction were acknowledged starting at `base`.
     pub fn written(&mut self, program: usize, at: PartitionIndex, base: i64, count: usize) {
         let Some(&transaction) = self.current.get(&program) else { return };
-        let known = self.all.get_mut(&transaction).expect("a current one is kept");
+        let known = self.all.get_mut(&transaction).expect("an open transaction is never removed");
         known.producer = self.producers.get(&known.whose).copied();
         for offset in (base..).take(if base < 0 { 0 } else { count }) {
             self.of_record.insert((at, offset), transaction);
@@ -208,10 +208,10 @@ impl Transactions {
         }
     }
 
-    /// The program heard how its transaction ended, or will not hear it any more.
+    /// Records the outcome of the client's transaction; `Fate::Open` if it will remain unknown.
     pub fn ended(&mut self, program: usize, fate: Fate) {
         let Some(index) = self.current.remove(&program) else { return };
-        let ended = self.all.get_mut(&index).expect("a current one is kept");
+        let ended = self.all.get_mut(&index).expect("an open transaction is never removed");
         ended.fate = fate;
         if fate == Fate::Committed {
             self.last_committed.insert(ended.whose.clone(), ended.began);
@@ -223,7 +223,7 @@ impl Transactions {
         self.forget_if_empty(index);
     }
 
-    /// Everything below `offset` was deleted on purpose: nobody misses it, and nobody reads it any more.
+    /// Forgets the records below `offset`, which were deleted intentionally.
     pub fn log_start(&mut self, at: PartitionIndex, offset: i64) {
         let below = self.of_record.range((at, i64::MIN)..(at, offset));
         let below: Vec<_> = below.map(|(key, index)| (*key, *index)).collect();
@@ -239,7 +239,7 @@ impl Transactions {
         }
     }
 
-    /// A topic was deleted: nobody misses its records, and another one of its name begins at offset 0.
+    /// Forgets the records of a deleted topic. A new topic of the same name starts at offset 0.
     pub fn topic_deleted(&mut self, topic: &str, history: &History) {
         let mut places: BTreeSet<PartitionIndex> = self.of_record.keys().map(|(at, _)| *at).collect();
         places.extend(self.markers.keys().map(|(at, _)| *at));
@@ -248,7 +248,8 @@ impl Transactions {
         }
     }
 
-    /// A transaction that has ended and of which nothing is left: memory does not grow with what was deleted.
+    /// Removes a finished transaction that has no records left, so that memory does not grow with deleted
+    /// records.
     fn forget_if_empty(&mut self, index: usize) {
         let ended = !self.current.values().any(|current| *current == index);
         if ended && self.all.get(&index).is_some_and(|t| t.records.is_empty()) {
@@ -256,15 +257,15 @@ impl Transactions {
         }
     }
 
-    /// Somebody read a record; `program`: its place among those that write in transactions, if it is one.
+    /// Checks a read of a record. `client` is the reader's index if it is a transactional client.
     pub fn read(&mut self, at: PartitionIndex, offset: i64, reader: Reader, program: Option<usize>) {
         let Some(&index) = self.of_record.get(&(at, offset)) else { return };
         let marker = self.marker_behind(index, at, offset);
         let fate = self.all[&index].fate;
         let aborted = fate == Fate::Aborted || marker == Some(Some(false));
         let own = program.is_some_and(|program| self.current.get(&program) == Some(&index));
-        let transaction = self.all.get_mut(&index).expect("it has a record");
-        let read = transaction.records.get_mut(&(at, offset)).expect("it is one of its records");
+        let transaction = self.all.get_mut(&index).expect("a transaction is kept while it has records");
+        let read = transaction.records.get_mut(&(at, offset)).expect("an indexed record belongs to its transaction");
         let uncommitted = reader == Reader::Uncommitted;
         let early = own || !uncommitted && fate == Fate::Open && marker == Some(None);
         let known = if uncommitted { &mut read.uncommitted } else { &mut read.committed };
@@ -280,7 +281,8 @@ impl Transactions {
         self.findings.push(self.finding(checker, index, at, offset, uncommitted));
     }
 
-    /// Whether the marker behind a record commits, if there is one; `None` if nobody knows whose marker to look for.
+    /// Returns whether the next marker after a record commits: `Some(None)` if there is no marker yet, and
+    /// `None` if the producer id is unknown.
     fn marker_behind(&self, index: usize, at: PartitionIndex, offset: i64) -> Option<Option<bool>> {
         let producer = self.all[&index].producer?;
         Some(self.next_marker(producer, at, offset).map(|(_, commits)| commits))
@@ -307,14 +309,15 @@ impl Transactions {
         self.ids.get(&producer).map(String::as_str)
     }
 
-    /// Whether the record at an offset is committed, as far as is known; `None` if it is no transaction's that is known.
+    /// Returns whether the record at an offset is known to be committed; `None` if it belongs to no known
+    /// transaction.
     pub fn is_committed(&self, at: PartitionIndex, offset: i64) -> Option<bool> {
         let &index = self.of_record.get(&(at, offset))?;
         let by_marker = self.marker_behind(index, at, offset).flatten();
         Some(by_marker.unwrap_or(self.all[&index].fate == Fate::Committed))
     }
 
-    /// The records of aborted transactions, as far as is known.
+    /// Returns the transactional records that are not known to be committed.
     pub fn aborted_records(&self) -> impl Iterator<Item = (PartitionIndex, i64)> + '_ {
         self.of_record.keys().copied().filter(|(at, offset)| self.is_committed(*at, *offset) == Some(false))
     }
@@ -331,8 +334,8 @@ impl Transactions {
         Finding { checker, at, offset, transaction, uncommitted, outcome: self.outcome_of(index, at, offset) }
     }
 
-    /// Judges what the final read has found; `read` says how far it came in a partition, and `history` what compaction may
-    /// have taken away.
+    /// Checks the transactions against the final read. `read` returns its progress in a partition, and
+    /// `history` determines what compaction may have removed.
     pub fn judge(&mut self, history: &History, read: impl Fn(PartitionIndex) -> FinalRead) {
         let compaction = history.compaction();
         let judged = |at: PartitionIndex, offset: i64| {
@@ -353,19 +356,19 @@ impl Transactions {
         }
     }
 
-    /// Whether [`Transactions::take`] has anything to give.
+    /// Returns true if [`Transactions::take`] would return any anomalies.
     pub fn is_broken(&self) -> bool {
         !self.findings.is_empty()
     }
 
-    /// What was found since the last call.
+    /// Returns the anomalies found since the last call.
     pub fn take(&mut self) -> Vec<Finding> {
         std::mem::take(&mut self.findings)
     }
 }
 
-/// What is open in logs, and what coordinators know: a transaction that no coordinator will end hangs for ever, and with
-/// it everybody who reads committed transactions.
+/// Compares the open transactions in logs with those that coordinators know. A transaction that no
+/// coordinator will end hangs forever and blocks all `read_committed` consumers.
 #[derive(Clone, Debug, Default)]
 pub struct Hanging {
     open: Vec<((String, i32), i64, i64)>,
@@ -373,17 +376,17 @@ pub struct Hanging {
 }
 
 impl Hanging {
-    /// A partition's leader has a transaction of a producer open, since an offset.
+    /// Records that a producer's transaction is open on a partition's leader since an offset.
     pub fn open(&mut self, partition: (String, i32), producer: i64, since: i64) {
         self.open.push((partition, producer, since));
     }
 
-    /// A coordinator has not yet completed a transaction of a producer.
+    /// Records that a coordinator has not yet completed a producer's transaction.
     pub fn unfinished(&mut self, producer: i64) {
         self.unfinished.insert(producer);
     }
 
-    /// Where something hangs: partition, producer, first offset.
+    /// Returns the hanging transactions as (partition, producer id, first offset).
     pub fn found(&self) -> impl Iterator<Item = &((String, i32), i64, i64)> {
         self.open.iter().filter(|(_, producer, _)| !self.unfinished.contains(producer))
     }
@@ -411,7 +414,7 @@ mod tests {
             .collect()
     }
 
-    /// Two partitions, and a program that wrote two records to each in its first transaction.
+    /// Returns two partitions, to each of which a client wrote two records in its first transaction.
     fn written() -> (Transactions, [PartitionIndex; 2]) {
         let mut history = History::default();
         let places = [history.partition("t", 0), history.partition("t", 1)];

@@ -1,34 +1,34 @@
-//! A scenario that is changed in one respect, and in which.
+//! Applies a remedy's settings to a copy of a scenario, and lists what was changed.
 
 use wire::sorted::SortedMap;
 
 use crate::scenario::{Client, ClientKind, Scenario};
 
-/// A scenario that is changed, and what was changed.
+/// A modified scenario with a description of the modifications.
 #[derive(Clone, Debug)]
 pub struct Change<'a> {
-    /// It.
     pub scenario: Scenario,
-    /// What was set to what, a line each.
+    /// One line for each changed setting.
     pub settings: Vec<String>,
-    /// The topic that it is about, if it is about one.
+    /// The topic of the finding, if it has one.
     topic: Option<&'a str>,
 }
 
 impl<'a> Change<'a> {
-    /// Of nothing yet.
+    /// Creates an unmodified copy of the scenario.
     pub fn of(scenario: &Scenario, topic: Option<&'a str>) -> Change<'a> {
         Change { scenario: scenario.clone(), settings: Vec::new(), topic }
     }
 
-    /// Settings of those who write to the topic. `all` and `true` are the defaults of `acks` and `enable.idempotence`.
+    /// Changes settings of the topic's producers. `acks` and `enable.idempotence` are changed only where they
+    /// are set, since they default to `all` and `true`.
     pub fn producers(&mut self, settings: &[(&str, &str)]) {
         let topic = self.topic;
         let writes = |client: &Client| matches!(&client.kind, ClientKind::Producer { topic: to, .. } if Some(to.as_str()) == topic);
         self.clients(writes, settings);
     }
 
-    /// A setting of those who read the topic.
+    /// Changes a setting of the topic's consumers.
     pub fn consumers(&mut self, setting: (&str, &str)) {
         let Some(topic) = self.topic else { return };
         let reads = |client: &Client| match &client.kind {
@@ -57,7 +57,7 @@ impl<'a> Change<'a> {
         }
     }
 
-    /// Each member of a group that has somebody else's `group.instance.id` gets one of its own.
+    /// Makes every `group.instance.id` unique, or removes it from a client that has several processes.
     pub fn own_instances(&mut self) {
         let mut known: Vec<String> = Vec::new();
         for client in &mut self.scenario.clients {
@@ -74,7 +74,7 @@ impl<'a> Change<'a> {
         }
     }
 
-    /// A setting of the topic.
+    /// Changes a setting of the topic.
     pub fn topic(&mut self, setting: &str, value: &str) {
         let topic = self.scenario.topics.iter_mut().find(|topic| Some(topic.name.as_str()) == self.topic);
         if let Some(topic) = topic
@@ -84,7 +84,8 @@ impl<'a> Change<'a> {
         }
     }
 
-    /// Every append to the topic is flushed at once; one that no file declares has the brokers' setting.
+    /// Flushes every append to the topic immediately. For a topic that the scenario does not declare, this
+    /// changes the brokers' setting.
     pub fn flush(&mut self) {
         let declared = self.scenario.topics.iter().any(|topic| Some(topic.name.as_str()) == self.topic);
         if declared {
@@ -96,7 +97,7 @@ impl<'a> Change<'a> {
         }
     }
 
-    /// Where unclean elections are allowed, they are no more.
+    /// Disables unclean leader elections where they are enabled.
     pub fn no_unclean_election(&mut self) {
         const SETTING: &str = "unclean.leader.election.enable";
         let allows =
@@ -108,7 +109,7 @@ impl<'a> Change<'a> {
         self.cluster(SETTING, "false");
     }
 
-    /// Where the cluster's setting is another one.
+    /// Changes a cluster setting if the scenario sets it.
     pub fn cluster(&mut self, setting: &str, value: &str) {
         let config = &mut self.scenario.cluster.config;
         if config.contains_key(setting) && set(config, setting, value) {
@@ -116,7 +117,7 @@ impl<'a> Change<'a> {
         }
     }
 
-    /// `min.insync.replicas=2`, where it is less.
+    /// Raises `min.insync.replicas` to 2 if it is lower.
     pub fn at_least_two(&mut self) {
         const SETTING: &str = "min.insync.replicas";
         let topic = self.scenario.topics.iter().find(|topic| Some(topic.name.as_str()) == self.topic);
@@ -128,7 +129,7 @@ impl<'a> Change<'a> {
     }
 }
 
-/// Whether that changed anything.
+/// Sets a value and returns true if it changed.
 fn set(config: &mut SortedMap<String, String>, name: &str, value: &str) -> bool {
     config.insert(name.to_owned(), value.to_owned()).as_deref() != Some(value)
 }

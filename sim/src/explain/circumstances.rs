@@ -1,4 +1,5 @@
-//! How a finding is told that no single record tells: by who led, who owned, who was elected, and who had died.
+//! Explains findings that are not about a single record, in terms of leaders, partition owners, elections and
+//! process exits.
 
 use std::sync::Arc;
 
@@ -6,24 +7,26 @@ use super::story::{Scene, ids, is_downfall, said};
 use crate::checkers::{Checker, Subject};
 use crate::runner::observer::recording::{Fact, Told};
 
-/// What tells most of a finding.
+/// The kind of explanation that suits a checker's findings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Angle {
-    /// What became of the record that shows it; that alone, if who wrote it is known.
+    /// The history of the offending record, which replaces the checker's description if the producer is
+    /// known.
     Fate,
-    /// What was found, and then what became of the record that shows it.
+    /// The checker's description, followed by the history of the offending record.
     Record,
-    /// Who led the partition, and who was in sync.
+    /// The partition's leaders and ISRs.
     Reign,
-    /// Who owned the partition, and how far its group had come.
+    /// The partition's owners and the group's committed offsets.
     Group,
-    /// Who was elected in the quorum.
+    /// The elections of the quorum.
     Quorum,
-    /// What befell a broker's process.
+    /// The exits of a broker's process.
     Process,
 }
 
-/// From where a checker's findings are told. The compiler asks about each that is new.
+/// Returns the kind of explanation for a checker. The match is exhaustive, so a new checker must be added
+/// here.
 pub fn angle(checker: Checker) -> Angle {
     use Checker::*;
     match checker {
@@ -70,7 +73,7 @@ pub fn angle(checker: Checker) -> Angle {
     }
 }
 
-/// The sentences of a finding that no record tells, from what had happened when it was found.
+/// Returns the sentences for a finding without a record, based on the facts up to its detection.
 pub fn sentences(scene: &Scene<'_>, facts: &[&Fact]) -> Vec<String> {
     match angle(scene.breach.checker) {
         Angle::Fate | Angle::Record | Angle::Reign => {
@@ -82,7 +85,7 @@ pub fn sentences(scene: &Scene<'_>, facts: &[&Fact]) -> Vec<String> {
     }
 }
 
-/// `first, second and third`: the last few of what facts say, in the order of time.
+/// Describes the last `count` matching facts in chronological order, as `first, second, and third`.
 fn last<'a>(
     facts: &[&'a Fact],
     count: usize,
@@ -94,7 +97,7 @@ fn last<'a>(
     Some(if said.is_empty() { end } else { format!("{}, and {end}", said.join(", ")) })
 }
 
-/// Who died last.
+/// Describes the latest process failures.
 fn fallen(scene: &Scene<'_>, facts: &[&Fact]) -> Option<String> {
     let say = |fact: &Fact| {
         let Told::Proc(event) = &fact.what else { return None };
@@ -105,7 +108,7 @@ fn fallen(scene: &Scene<'_>, facts: &[&Fact]) -> Option<String> {
     last(facts, 2, say).map(|text| text + ".")
 }
 
-/// Who led the partition, before and now.
+/// Describes the partition's previous and current leader.
 fn reigns(scene: &Scene<'_>, facts: &[&Fact]) -> Option<String> {
     let say = |fact: &Fact| {
         let Told::State { after, .. } = &fact.what else { return None };
@@ -124,7 +127,7 @@ fn reigns(scene: &Scene<'_>, facts: &[&Fact]) -> Option<String> {
     last(facts, 2, say).map(|text| capital(&text) + ".")
 }
 
-/// Who owned the partition, each as it was told last.
+/// Describes the latest ownership change of each of the partition's last owners.
 fn owners(scene: &Scene<'_>, facts: &[&Fact]) -> Option<String> {
     let mut known: Vec<Arc<str>> = Vec::new();
     let say = |fact: &Fact| {
@@ -139,7 +142,7 @@ fn owners(scene: &Scene<'_>, facts: &[&Fact]) -> Option<String> {
     last(facts, 2, say).map(|text| text + ".")
 }
 
-/// How far the group had come.
+/// Describes the group's latest commits.
 fn commits(scene: &Scene<'_>, facts: &[&Fact]) -> Option<String> {
     let say = |fact: &Fact| match &fact.what {
         Told::Committed { group, offset } => {
@@ -150,7 +153,7 @@ fn commits(scene: &Scene<'_>, facts: &[&Fact]) -> Option<String> {
     last(facts, 3, say).map(|text| format!("Group {text}."))
 }
 
-/// Who was elected in the quorum.
+/// Describes the latest elections of the quorum.
 fn elections(scene: &Scene<'_>, facts: &[&Fact]) -> Option<String> {
     let say = |fact: &Fact| match fact.what {
         Told::Won { epoch, start } => {

@@ -1,4 +1,5 @@
-//! Why something was found: the story of the record concerned, the decisive events, and what would have prevented it.
+//! Explains findings: the history of the affected record, the decisive events, and a change that would have
+//! prevented the finding.
 //!
 //! The run itself keeps nothing for that. When it has found something, the same seed runs again and keeps what concerns
 //! the findings ([`Recording`]): that is the same run, event by event, and costs as little. [`story`] tells it in at most
@@ -22,11 +23,11 @@ use crate::scenario::Scenario;
 use story::Scene;
 use trial::Trials;
 
-/// The most findings of a run that are explained: further ones nearly always have the same cause.
+/// Maximum number of findings to explain for a run. Further ones nearly always have the same cause.
 const EXPLAINED: usize = 8;
 
-/// Explains what a run has found, in its report. Remedies are tried until one has helped, or it has taken too long;
-/// `patient`: however long it takes.
+/// Adds explanations of a run's findings to its report. Remedies are tried until one helps or the time budget
+/// is spent; `unlimited` removes the budget.
 pub fn explain(
     scenario: &Scenario,
     options: &RunOptions,
@@ -38,7 +39,7 @@ pub fn explain(
     if explained.is_empty() {
         return Ok(());
     }
-    // What a remedy changes is what the seed drew.
+    // Remedies apply to the scenario as resolved for this seed.
     let scenario = &runner::drawn(scenario, options)?;
     let watched = |f: &Finding| Watch { subject: f.breach.subject.clone(), offset: f.breach.offset };
     let recordings: Vec<Recording> = explained.iter().map(|f| Recording::of(watched(f))).collect();

@@ -1,7 +1,7 @@
-//! What might have prevented a finding: small changes of the scenario, the likeliest first.
+//! Candidate remedies for a finding: small changes to the scenario, most likely first.
 //!
-//! A remedy is one setting, or one step that is left out. Whether it helps is not a matter of opinion, and nobody is told of
-//! one that was not tried: see [`trial`](super::trial).
+//! A remedy changes one setting or removes one step. It is reported only after a rerun has shown that it
+//! helps: see [`trial`](super::trial).
 
 use reports::StepReport;
 use wire::sorted::SortedMap;
@@ -12,26 +12,27 @@ use crate::checkers::{Checker, Excuse};
 use crate::mutants::Mutant;
 use crate::scenario::Scenario;
 
-/// What may have prevented a finding.
+/// A change that may prevent a finding.
 #[derive(Clone, Debug)]
 pub struct Remedy {
-    /// In words.
+    /// A human-readable description.
     pub text: String,
-    /// What is set to what, or which step is left out, a line each.
+    /// One line for each changed setting or removed step.
     pub settings: Vec<String>,
-    /// The scenario with that change.
+    /// The scenario with the change applied.
     pub scenario: Scenario,
 }
 
-/// What may have prevented a finding, the likeliest first; `steps` are those of the run that found it.
+/// Returns the candidate remedies for a finding, most likely first. `steps` are those of the run that found
+/// it.
 pub fn of(scenario: &Scenario, finding: &Finding, steps: &[StepReport], found: f64) -> Vec<Remedy> {
     let mut all: Vec<Remedy> = scenario.cluster.mutants.iter().map(|one| mended(scenario, *one)).collect();
-    // Where nothing excuses it, the simulated cluster has a bug: no setting mends that.
+    // Without an exemption, the simulated cluster has a bug, which no setting can fix.
     let Some(excuse) = finding.excuse else { return all };
     let kinds = KINDS.iter().filter(|kind| kind.against(excuse, finding.breach.checker));
-    // What it is excused by comes first; what else was weak may be the cause as well.
+    // Remedies for the exemption's cause come first, but another weak setting may be responsible too.
     let others = KINDS.iter().filter(|kind| !kind.against(excuse, finding.breach.checker));
-    // What cannot be read need not be lost: a setting that keeps data would help there by the luck of timing only.
+    // Unreadable records need not be lost, so a more durable setting could help only by changing the timing.
     let is_lost = excuse.is_of_data() && excuse != Excuse::Unreadable;
     let others = others.filter(|kind| is_lost && kind.keeps_data());
     let topic = finding.breach.subject.topic();
@@ -40,7 +41,7 @@ pub fn of(scenario: &Scenario, finding: &Finding, steps: &[StepReport], found: f
     all
 }
 
-/// A kind of setting.
+/// A kind of remedy that changes settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Kind {
     Acks,
@@ -77,7 +78,7 @@ const KINDS: [Kind; 14] = [
 ];
 
 impl Kind {
-    /// Whether it takes away what a finding is excused by.
+    /// Returns true if this remedy removes the cause of the exemption.
     fn against(self, excuse: Excuse, checker: Checker) -> bool {
         match self {
             Kind::Acks | Kind::AcksOfTwo => matches!(excuse, Excuse::AcksZero | Excuse::AcksOne),
@@ -103,12 +104,12 @@ impl Kind {
         }
     }
 
-    /// Whether more of what is acknowledged is still there afterwards.
+    /// Returns true if this remedy makes acknowledged records more durable.
     fn keeps_data(self) -> bool {
         matches!(self, Kind::Acks | Kind::NoUncleanElection | Kind::Flush | Kind::TwoDisks)
     }
 
-    /// What it changes, if it changes anything.
+    /// Applies this remedy to a scenario. Returns `None` if it changes nothing.
     fn remedy(self, scenario: &Scenario, topic: Option<&str>) -> Option<Remedy> {
         let mut change = Change::of(scenario, topic);
         let text = match self {
@@ -185,9 +186,10 @@ fn mended(scenario: &Scenario, mutant: Mutant) -> Remedy {
     }
 }
 
-/// The scenario without one of its steps: the commands first, and of those and of faults the last ones before the finding.
+/// Returns one remedy for each step that can be removed: commands first, then faults, each in reverse order
+/// from the finding.
 fn without_steps(scenario: &Scenario, steps: &[StepReport], found: f64) -> Vec<Remedy> {
-    // A step that ended behind the finding may have begun before it.
+    // A step that ended after the finding may have started before it.
     let mut began = 0.0;
     let mut words: SortedMap<usize, &str> = SortedMap::new();
     for step in steps.iter().filter(|step| step.held.is_some()) {

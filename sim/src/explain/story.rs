@@ -1,5 +1,5 @@
-//! The story of the record that a finding is about: who wrote it, who copied and acknowledged it, who was elected, and who
-//! cut it off. At most five sentences, and a table of the decisive events.
+//! Explains a finding through the history of its record: the append, replication, acknowledgement, elections
+//! and truncation. The result has at most five sentences and a table of the decisive events.
 
 use std::sync::Arc;
 
@@ -11,41 +11,38 @@ use crate::checkers::{Breach, Checker};
 use crate::runner::observer::recording::{Fact, Told};
 use crate::world::{ProcEvent, SimTime, Unsynced};
 
-/// A finding has at most so many sentences.
 const SENTENCES: usize = 5;
-/// And its table so many rows.
 const ROWS: usize = 14;
 
-/// What a story is told of.
+/// The inputs for explaining one finding.
 pub struct Scene<'a> {
-    /// What was found.
     pub breach: &'a Breach,
-    /// When it was found.
+    /// The time at which the violation was detected.
     pub found: SimTime,
-    /// Where 0.0 s is.
+    /// The time that reports call 0.0 s.
     pub origin: SimTime,
-    /// What the producers of the topic are set to, in a few words.
+    /// The `acks` setting of the topic's producers, such as `acks=1`; empty if they differ.
     pub acks: String,
-    /// All that was recorded.
+    /// All recorded facts.
     pub facts: &'a [Fact],
 }
 
-/// Sentences and rows.
+/// The explanation of a finding, as text and as a table.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Story {
     /// At most five sentences.
     pub text: String,
-    /// In the order of time.
+    /// In chronological order.
     pub rows: Vec<StoryRow>,
 }
 
-/// Tells the story of a finding.
+/// Builds the explanation of a finding.
 pub fn tell(scene: &Scene<'_>) -> Story {
     let before: Vec<&Fact> = scene.facts.iter().filter(|fact| fact.at <= scene.found).collect();
     let plot = Plot::of(scene, &before);
     let sentences =
         plot.as_ref().map_or_else(|| circumstances::sentences(scene, &before), |plot| plot.sentences(scene));
-    // Who wrote it and what became of it says more than that it is not there.
+    // The record's history is more informative than the checker's statement that it is missing.
     let retold = angle(scene.breach.checker) == Angle::Fate;
     let own = match retold && plot.as_ref().is_some_and(|plot| plot.ack.is_some()) {
         true => Vec::new(),
@@ -56,32 +53,31 @@ pub fn tell(scene: &Scene<'_>) -> Story {
     Story { text, rows: rows(scene, &before, plot.as_ref()) }
 }
 
-/// The sentences of a text.
 fn split(text: &str) -> Vec<String> {
     let mut sentences: Vec<String> = text.split_inclusive(". ").map(|s| s.trim().to_owned()).collect();
     sentences.retain(|s| !s.is_empty());
     sentences
 }
 
-/// The facts that decide, found among all.
+/// The decisive facts in the history of a record.
 struct Plot<'a> {
-    /// The first append of what was written at the offset.
+    /// The leader's append of the record.
     written: &'a Fact,
     mark: BatchMark,
-    /// Followers that copied it, and when.
+    /// The followers' appends of the record.
     copies: Vec<&'a Fact>,
     ack: Option<&'a Fact>,
     passed: Option<&'a Fact>,
     reads: Vec<&'a Fact>,
-    /// That it was sent again, where that tells something.
+    /// A retry of the record's batch, if that is relevant to the checker.
     retried: Option<&'a Fact>,
-    /// What befell those who had it.
+    /// Failures of the brokers that held the record.
     downfalls: Vec<&'a Fact>,
-    /// The election that put somebody in front who did not have it: the committed state, and the log's end.
+    /// The election of a leader that lacked the record.
     election: Option<Election<'a>>,
-    /// Where it was cut off or not found any more.
+    /// Truncations and recoveries that removed the record.
     cuts: Vec<&'a Fact>,
-    /// What stands there now.
+    /// The append of another record at the same offset.
     over: Option<&'a Fact>,
 }
 
@@ -106,7 +102,7 @@ impl<'a> Plot<'a> {
             Some(fact) => *fact,
             None => *facts.iter().find(led)?,
         };
-        let Told::Appended { mark, .. } = written.what else { unreachable!("it was one") };
+        let Told::Appended { mark, .. } = written.what else { unreachable!("`written` was selected as an append") };
         let is_copy = |fact: &&'a Fact| matches!(&fact.what, Told::Appended { as_leader: false, mark: m } if m.epoch == mark.epoch && m.crc == mark.crc);
         let copies: Vec<&Fact> = facts.iter().copied().filter(is_copy).collect();
         let later = || facts.iter().copied().filter(|fact| fact.at > written.at);
@@ -126,7 +122,7 @@ impl<'a> Plot<'a> {
         };
         let is_over = |fact: &&Fact| matches!(&fact.what, Told::Appended { as_leader: true, mark: m } if m.crc != mark.crc || m.epoch != mark.epoch);
         let over = later().find(is_over);
-        // What is said of the offset once another record lies there is said of that one.
+        // Once the offset is overwritten, later facts refer to the new record.
         let its = |fact: &&Fact| over.is_none_or(|over| fact.at < over.at);
         let tells = matches!(scene.breach.checker, Checker::Duplicate | Checker::NonmonotonicSend);
         let is_retry = |fact: &&Fact| {
@@ -161,7 +157,7 @@ impl<'a> Plot<'a> {
 
     fn writing(&self, scene: &Scene<'_>) -> String {
         let at = scene.seconds(self.written.at);
-        let offset = scene.breach.offset.expect("a plot has one");
+        let offset = scene.breach.offset.expect("key events exist only for a violation with an offset");
         let what = match self.ack {
             Some(Fact { who, what: Told::Acked { number }, .. }) => format!("{who}-{number}"),
             _ => "A record".to_owned(),
@@ -179,7 +175,7 @@ impl<'a> Plot<'a> {
         )
     }
 
-    /// What is there twice, or behind what was sent after it, was sent again.
+    /// Describes the retry that caused a duplicate or a reordering.
     fn sending_again(&self, scene: &Scene<'_>) -> Option<String> {
         let retried = self.retried?;
         let Told::Retried { error, numbers: (first, last) } = retried.what else { return None };
@@ -209,12 +205,12 @@ impl<'a> Plot<'a> {
 
     fn falling(&self, scene: &Scene<'_>) -> Option<String> {
         let told = |fact: &&&Fact| {
-            let Told::Proc(event) = &fact.what else { unreachable!("downfalls are of processes") };
+            let Told::Proc(event) = &fact.what else { unreachable!("failures contain only process events") };
             (fact.who.clone(), fact.at, event.clone())
         };
         let mut told: Vec<(Arc<str>, SimTime, ProcEvent)> =
             self.downfalls.iter().map(|fact| told(&fact)).collect();
-        // Several at one instant are one event.
+        // Identical failures at the same instant are described together.
         let (who, at, what) = told.first()?.clone();
         let together: Vec<Arc<str>> =
             told.iter().filter(|(_, t, w)| *t == at && *w == what).map(|(who, ..)| who.clone()).collect();
@@ -259,11 +255,11 @@ impl<'a> Plot<'a> {
                 Told::Opened { end } => {
                     format!("{} found its log ending at {end} when it started at {at:.3} s", fact.who)
                 }
-                _ => unreachable!("only these are cuts"),
+                _ => unreachable!("truncations contain only truncated and reopened logs"),
             });
         }
         if let Some(over) = self.over {
-            let (at, offset) = (scene.seconds(over.at), scene.breach.offset.expect("a plot has one"));
+            let (at, offset) = (scene.seconds(over.at), scene.breach.offset.expect("key events exist only for a violation with an offset"));
             parts.push(format!("offset {offset} has held another record since {at:.3} s"));
         }
         if parts.is_empty() {
@@ -273,7 +269,7 @@ impl<'a> Plot<'a> {
         Some(if self.cuts.is_empty() { text.replacen("offset", "Offset", 1) } else { text })
     }
 
-    /// Whether a fact has its row in the table.
+    /// Returns true if a fact belongs in the table.
     fn decides(&self, fact: &Fact) -> bool {
         let is = |other: &Fact| std::ptr::eq(other, fact);
         is(self.written)
@@ -290,7 +286,7 @@ impl<'a> Plot<'a> {
     }
 }
 
-/// The first election behind an append whose winner did not have it.
+/// Returns the first election after an append whose winner lacked the record.
 fn election<'a>(facts: &[&'a Fact], written: &Fact, offset: i64) -> Option<Election<'a>> {
     let mut before: Option<&PartitionState> = None;
     for fact in facts {
@@ -326,7 +322,7 @@ pub(super) fn is_downfall(event: &ProcEvent) -> bool {
     )
 }
 
-/// A process's event as part of a sentence.
+/// Formats a process event as the predicate of a sentence.
 pub(super) fn said(event: &ProcEvent, several: bool) -> String {
     let to_be = if several { "were" } else { "was" };
     match event {
@@ -380,7 +376,7 @@ impl Scene<'_> {
     }
 }
 
-/// The table: what decides, or, where no record is known, what happened last.
+/// Builds the table: the key events, or the latest events if there is no record.
 fn rows(scene: &Scene<'_>, facts: &[&Fact], plot: Option<&Plot<'_>>) -> Vec<StoryRow> {
     let told = |fact: &&&Fact| match plot {
         Some(plot) => plot.decides(fact),
@@ -389,7 +385,7 @@ fn rows(scene: &Scene<'_>, facts: &[&Fact], plot: Option<&Plot<'_>>) -> Vec<Stor
     let mut rows: Vec<StoryRow> = facts.iter().filter(told).map(|fact| row(scene, fact, plot)).collect();
     rows.dedup();
     if rows.len() > ROWS {
-        // How it was written stands at the beginning, how it was lost at the end.
+        // Keep the first rows, which show the write, and the last ones, which show the loss.
         let head = if plot.is_some() { ROWS / 2 } else { 0 };
         rows.drain(head..rows.len() - (ROWS - head));
     }

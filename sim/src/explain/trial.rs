@@ -1,8 +1,9 @@
-//! Remedies are tried before they are told: the same seed runs again with the change.
+//! Verifies remedies before they are reported, by rerunning the same seed with the change.
 //!
-//! One helps if the finding is gone *and the rest of the run is as it was*: it came to its end, the same faults happened,
-//! nothing else was found, and clients got as much done as before. A run takes a tenth of a second; all trials together take
-//! no more than `PATIENCE` times the virtual time of the run that is explained.
+//! A remedy helps if the finding is gone *and the rest of the run is comparable*: it finished, the same
+//! faults occurred, there are no new findings, and the clients made similar progress. A run takes about a
+//! tenth of a second; all trials together may use `TOTAL_BUDGET_RATIO` times the virtual time of the
+//! explained run.
 
 use std::collections::BTreeMap;
 
@@ -13,27 +14,27 @@ use crate::checkers::judge::Finding;
 use crate::runner::{self, Outcome, RunOptions};
 use crate::scenario::{Client, ClientKind, Duration, Scenario, VerbKind};
 
-/// All trials together take at most this many times the length of the run. The run itself and its recording are two
-/// more.
+/// Virtual time for all trials together, as a multiple of the run's length. The run itself and its replay add
+/// two more.
 const PATIENCE: f64 = 7.0;
-/// One trial takes at most this many times the length of the run.
+/// Virtual time for one trial, as a multiple of the run's length.
 const ONE: f64 = 2.0;
 
-/// What was tried for one run.
+/// The remedies that have been tried for one run.
 pub struct Trials<'a> {
     options: &'a RunOptions,
     /// The run that is explained.
     report: &'a RunReport,
     findings: &'a [Finding],
-    /// The groups of its consumers and transactional clients.
+    /// The group of each consumer and transactional client, by client name.
     groups: BTreeMap<String, String>,
-    /// Virtual seconds that are left.
+    /// The remaining budget in virtual seconds.
     left: f64,
     tried: Vec<(Remedy, Outcome)>,
 }
 
 impl<'a> Trials<'a> {
-    /// None yet; `patient`: whatever it takes.
+    /// Creates the state for a run. `unlimited` removes the time budget.
     pub fn of(
         scenario: &Scenario,
         options: &'a RunOptions,
@@ -52,7 +53,8 @@ impl<'a> Trials<'a> {
         Trials { options, report, findings, groups, left, tried: Vec::new() }
     }
 
-    /// The first remedy that helps against a finding. What helped against another one may help here as well.
+    /// Returns the first remedy that prevents a finding. Remedies already tried for other findings are
+    /// considered first.
     pub fn first(&mut self, finding: &Finding, remedies: Vec<Remedy>) -> Option<Remedy> {
         if let Some((remedy, _)) = self.tried.iter().find(|(_, attempt)| self.helps(finding, attempt)) {
             return Some(remedy.clone());
@@ -65,7 +67,7 @@ impl<'a> Trials<'a> {
             if longest < self.report.virtual_seconds {
                 return None;
             }
-            // What cannot be run does not help.
+            // A remedy that makes the scenario invalid does not help.
             let limit = Duration((longest * 1e9) as u64);
             let paced = paced(remedy.scenario.clone(), &self.report.steps);
             let options = RunOptions {
@@ -84,8 +86,8 @@ impl<'a> Trials<'a> {
         None
     }
 
-    /// Whether each client got at least half as much done; members of a group do it together. What was acknowledged and
-    /// lost was not done.
+    /// Returns true if each client, or each group as a whole, made at least half as much progress as before.
+    /// Acknowledged messages that were lost do not count.
     fn are_as_busy(&self, clients: &BTreeMap<String, ClientReport>) -> bool {
         let together = |clients: &BTreeMap<String, ClientReport>| {
             let mut done: BTreeMap<String, (u64, u64)> = BTreeMap::new();
@@ -114,8 +116,8 @@ impl<'a> Trials<'a> {
     }
 }
 
-/// The same steps at about the same times: what does not hold in a trial is waited for as long as it took in the run that is
-/// explained, and a second.
+/// Keeps the steps at about their original times: each expectation waits at most as long as it took in the
+/// explained run, plus one second.
 fn paced(mut scenario: Scenario, steps: &[StepReport]) -> Scenario {
     let mut began = 0.0;
     let mut took: BTreeMap<usize, f64> = BTreeMap::new();
@@ -132,8 +134,8 @@ fn paced(mut scenario: Scenario, steps: &[StepReport]) -> Scenario {
     scenario
 }
 
-/// Whether a fault of the run that is explained happened in a trial as well. One that is left out has no report there, and
-/// what mends has nothing to mend without it.
+/// Returns true if a fault of the explained run also occurred in a trial. A removed step has no report there,
+/// and repair steps are ignored because they may have nothing left to repair.
 fn happened(step: &StepReport, tried: &[StepReport]) -> bool {
     let is_passive = step.verb == VerbKind::Wait || step.verb.is_check() || step.verb.is_recovery();
     let matters = step.held == Some(true) && !is_passive;

@@ -1,7 +1,7 @@
-//! Command lines for every `kafka-*` tool that there is.
+//! Command line templates for every `kafka-*` tool.
 //!
-//! Words in braces stand for what the cluster has; each time others are drawn. A tool without a line here is refused by a
-//! test.
+//! Placeholders in braces are filled with random values from the generated cluster. A test fails if a tool
+//! has no template here.
 
 use serde_json::{Value, json};
 use wire::sorted::SortedMap;
@@ -11,10 +11,10 @@ use super::settings;
 use super::shapes::Words;
 use crate::scenario::BROKER_PORT;
 
-/// The topic that comes and goes, beside those that are there from the start.
+/// The topic that commands create and delete, in addition to the initial topics.
 pub const SCRATCH: &str = "x";
 
-/// What people type. Those that change something stand several times.
+/// The templates. Some that change state are listed twice to make them more likely.
 const LINES: &[&str] = &[
     "kafka-topics {B} --create --if-not-exists --topic {scratch} --partitions {few} --replication-factor {replicas}",
     "kafka-topics {B} --create --if-not-exists --topic {scratch} --partitions {few} --replication-factor {replicas}",
@@ -63,7 +63,7 @@ const LINES: &[&str] = &[
     "kafka-dump-log --files 00000000000000000000.log",
 ];
 
-/// What stands for a word in braces.
+/// Returns a random value for a placeholder.
 fn filled(land: &mut Land, word: &str) -> String {
     let servers: Vec<String> =
         land.broker_names().iter().take(3).map(|name| format!("{name}:{BROKER_PORT}")).collect();
@@ -87,10 +87,10 @@ fn filled(land: &mut Land, word: &str) -> String {
             let size = land.size;
             let (name, value) = (0..)
                 .find_map(|_| drawn(land).filter(|(name, _)| size.allows(name)))
-                .expect("some can be drawn");
+                .expect("at least one dynamic setting can be generated");
             if word.ends_with("key") { name } else { format!("{name}={value}") }
         }
-        other => unreachable!("no command has {{{other}}}"),
+        other => unreachable!("unknown placeholder {{{other}}} in a command template"),
     }
 }
 
@@ -102,14 +102,15 @@ fn line(land: &mut Land, template: &str) -> String {
     line
 }
 
-/// A command line that needs no file beside it: for an admin client.
+/// Returns a command line that needs no input file, for an admin client.
 pub fn without_files(land: &mut Land) -> String {
     let plain: Vec<&str> = LINES.iter().copied().filter(|line| !line.contains("-file")).collect();
     let template = *land.dice().pick(&plain);
     line(land, template)
 }
 
-/// A step that runs a command in the background: nobody waits for it, and a cluster in trouble may refuse it.
+/// Returns a step that runs a command in the background. Its result is not checked, since a degraded cluster
+/// may reject it.
 pub fn step(land: &mut Land, name: &str) -> Value {
     if land.dice().one_in(4) {
         return reassignment(land, name);
@@ -127,7 +128,7 @@ pub fn step(land: &mut Land, name: &str) -> Value {
     step
 }
 
-/// Partitions move, or are told to stay where they are.
+/// Returns a step that starts or cancels a partition reassignment.
 fn reassignment(land: &mut Land, name: &str) -> Value {
     let mut moved = SortedMap::new();
     for _ in 0..=land.dice().below(3) {
@@ -136,8 +137,8 @@ fn reassignment(land: &mut Land, name: &str) -> Value {
         moved.insert(partition, replicas);
     }
     let moved = moved.into_iter().map(|(partition, replicas)| {
-        let (topic, number) = partition.rsplit_once('-').expect("it was made so");
-        let number = number.parse::<i64>().expect("it was made so");
+        let (topic, number) = partition.rsplit_once('-').expect("generated partitions have the form TOPIC-NUMBER");
+        let number = number.parse::<i64>().expect("generated partitions end with a number");
         json!({ "topic": topic, "partition": number, "replicas": replicas })
     });
     let moved: Vec<Value> = moved.collect();
@@ -150,7 +151,7 @@ fn reassignment(land: &mut Land, name: &str) -> Value {
     })
 }
 
-/// Something is changed, and changed back later: the commands in their order.
+/// Returns two command steps: a change, and the one that reverts it.
 pub fn there_and_back(land: &mut Land, name: &str) -> [Value; 2] {
     let copies = land.clients.iter().any(|client| client.kind == "transactional");
     let lines = if land.dice().one_in(if copies { 3 } else { 12 }) {
@@ -165,7 +166,7 @@ pub fn there_and_back(land: &mut Land, name: &str) -> [Value; 2] {
     ]
 }
 
-/// A topic goes and comes again under its name.
+/// Returns the commands that delete a topic and create it again.
 fn remake(land: &mut Land) -> [String; 2] {
     let topics = land.topics.clone();
     let topic = land.dice().pick(&topics);
@@ -175,7 +176,8 @@ fn remake(land: &mut Land) -> [String; 2] {
     [delete, format!("{create}{} --partitions {}", topic.name, topic.partitions)]
 }
 
-/// Programs that are in transactions have to change how they speak to the cluster, twice.
+/// Returns the commands that downgrade and upgrade `transaction.version`, so that transactional clients must
+/// switch protocols twice.
 fn transactions_change(land: &mut Land) -> [String; 2] {
     ["downgrade --feature transaction.version=1", "upgrade --feature transaction.version=2"]
         .map(|change| line(land, "kafka-features {B} ") + change)

@@ -1,8 +1,9 @@
-//! What happens to a cluster: steps at their times, each fault with its end.
+//! Generates the fault schedule: timed steps, with a matching repair for each fault.
 //!
-//! A verb is drawn by the table of steps. Those of which something has to be known (what a process that is down may do,
-//! how a fault ends) stand in `Land::deed`; any other verb comes as its shape alone says. What could break a promise is
-//! left to `chaos`, which judges it by `keep` at the moment at which it would come, or comes alone and says `covered`.
+//! Verbs are drawn from the schema of steps. `ScenarioGenerator::add_action` handles those that need extra
+//! knowledge (what a stopped process can do, how a fault ends); any other verb is generated from its schema
+//! alone. A fault that could break a guarantee is either left to `chaos`, which checks it against `keep` at
+//! the time of injection, or is scheduled in isolation and marked `covered`.
 
 use std::collections::BTreeMap;
 
@@ -14,14 +15,14 @@ use super::shapes::{self, Word, Words};
 use crate::scenario::VerbKind;
 use crate::scenario::shape::ObjectId;
 
-/// So long after it was started, a node that lost something has caught up, in milliseconds.
+/// Time that a restarted node is given to catch up, in milliseconds.
 const CAUGHT_UP: i64 = 15_000;
 
-/// Steps by the time at which they come, in milliseconds.
+/// Steps with their start times, in milliseconds.
 #[derive(Debug, Default)]
 struct Story {
     steps: Vec<(i64, Value)>,
-    /// By process: when it is itself again.
+    /// For each process: the time at which its last scheduled fault is over.
     free: BTreeMap<String, i64>,
 }
 
@@ -30,23 +31,23 @@ impl Story {
         self.steps.push((at, step));
     }
 
-    /// In their order, with waits between them.
+    /// Returns the steps in chronological order, with waits between them.
     fn told(mut self) -> Vec<Value> {
         self.steps.sort_by_key(|(at, _)| *at);
-        let (mut told, mut now) = (Vec::new(), 0);
+        let (mut steps, mut now) = (Vec::new(), 0);
         for (at, step) in self.steps {
             if at > now {
-                told.push(json!({ "wait": format!("{}ms", at - now) }));
+                steps.push(json!({ "wait": format!("{}ms", at - now) }));
                 now = at;
             }
-            told.push(step);
+            steps.push(step);
         }
-        told
+        steps
     }
 }
 
 impl Land {
-    /// The steps of a scenario.
+    /// Generates the steps of the scenario.
     pub fn steps(&mut self) -> Option<Value> {
         let (mut story, mut at) = (Story::default(), self.dice().scale(500, 4_000));
         for client in self.clients.clone().into_iter().filter(|client| client.later) {
@@ -54,13 +55,14 @@ impl Land {
         }
         for number in 0..2 + self.dice().below(6) {
             at = self.deed(&mut story, at, number);
-            // Sometimes several things happen in one instant.
+            // Sometimes several actions start at the same instant.
             at += if self.dice().one_in(4) { 0 } else { self.dice().scale(100, 8_000) };
         }
         Some(Value::Array(story.told()))
     }
 
-    /// A client starts while the others are at work. It may relieve a member of its group, as in a rolling upgrade.
+    /// Starts a client while the others are already running. It may replace a member of its group, as in a
+    /// rolling upgrade.
     fn latecomer(&mut self, story: &mut Story, at: i64, client: &Client) {
         let leaves = at + self.dice().scale(1_000, 15_000);
         let comes = leaves + self.dice().scale(0, 10_000);
@@ -83,7 +85,7 @@ impl Land {
         }
     }
 
-    /// Something that begins at a time; returns from when on the next one may begin.
+    /// Schedules a random action at `at`. Returns the earliest start time for the next one.
     fn deed(&mut self, story: &mut Story, at: i64, number: usize) -> i64 {
         let name = format!("deed-{number}");
         let verbs: Vec<(usize, VerbKind)> = VerbKind::ALL.iter().map(|verb| (weight(*verb), *verb)).collect();
@@ -94,7 +96,7 @@ impl Land {
                 let [there, again] = commands::there_and_back(self, &name);
                 let back = at + self.dice().scale(20, 5_000);
                 story.add(at, there);
-                // Some things are changed for good.
+                // Some changes are never reverted.
                 if !self.dice().one_in(6) {
                     story.add(back, again);
                 }
@@ -127,7 +129,7 @@ impl Land {
         }
     }
 
-    /// A step with this verb, as its table has it.
+    /// Generates a step with this verb from its schema.
     fn verb(&mut self, verb: VerbKind) -> Option<Value> {
         let table = shapes::table(shapes::scenario(), "steps");
         let field = table.fields.iter().find(|field| field.name == verb.word())?;
@@ -140,16 +142,16 @@ impl Land {
     }
 
     fn chaos(&mut self, story: &mut Story, at: i64) -> i64 {
-        // Chaos takes who runs, and lets everybody go on at its end.
+        // Chaos targets running processes and restores all of them when it ends, so wait for earlier faults.
         let at = story.free.values().copied().fold(at, i64::max);
         let Some(step) = self.verb(VerbKind::Chaos) else { return at };
         story.add(at, step);
         at + 1
     }
 
-    /// A process dies, ends or freezes, and comes back.
+    /// Kills, stops or pauses a process, and brings it back later.
     fn process(&mut self, story: &mut Story, at: i64, verb: VerbKind) -> i64 {
-        // Some members of groups are away for about as long as sessions and transactions last, or longer.
+        // Some group members stay away for about the session or transaction timeout, or longer.
         let members = self.clients.iter().filter(|client| client.group.is_some());
         let members: Vec<String> = members.map(|client| client.name.clone()).collect();
         let (all, shortest, longest) = match self.dice().below(4) {
@@ -165,15 +167,15 @@ impl Land {
         let name = self.dice().pick(&free).clone();
         let back = at + self.dice().scale(shortest, longest);
         let mut step = json!({ verb.word(): name });
-        // Whoever waits for the end of a stop waits while time passes.
+        // Waiting for the stop to complete would delay the rest of the schedule.
         if verb == VerbKind::Stop {
             step["wait"] = json!(false);
         }
         story.add(at, step);
         let end = if verb == VerbKind::Pause { "resume" } else { "start" };
-        // What was told to stop may take its time.
+        // A graceful stop may take a while.
         if verb == VerbKind::Stop {
-            // It may have ended by itself before.
+            // The process may already have exited on its own.
             let down = json!({ "node": name, "state": { "not": "stopping" } });
             story.add(back, json!({ "expect": down, "within": "10m" }));
         }
@@ -182,7 +184,8 @@ impl Land {
         at
     }
 
-    /// When everybody has been himself for a while: what one loses then, others have.
+    /// Returns the first time at which all nodes have caught up, so that one of them can lose data safely,
+    /// and keeps other faults away until it has recovered.
     fn alone(&self, story: &mut Story, at: i64, lasts: i64) -> i64 {
         let at = story.free.values().map(|free| free + CAUGHT_UP).fold(at, i64::max);
         for name in self.nodes() {
@@ -201,7 +204,7 @@ impl Land {
     }
 
     fn wipe(&mut self, story: &mut Story, at: i64) -> i64 {
-        // A controller that forgets its vote breaks what Raft rests on.
+        // A controller that forgets its vote violates an assumption of Raft.
         let brokers = self.broker_names();
         if self.is_combined() || brokers.len() < 3 {
             return at;
@@ -214,7 +217,7 @@ impl Land {
         at + lasts
     }
 
-    /// Something is wrong with links, names or clocks for a while.
+    /// Adds a temporary fault of links, name resolution or clocks.
     fn weather(&mut self, story: &mut Story, at: i64, verb: VerbKind) -> i64 {
         let Some(step) = self.verb(verb) else { return at };
         let end = match verb {
@@ -231,7 +234,7 @@ impl Land {
         at
     }
 
-    /// One side of a link.
+    /// Generates one endpoint of a link fault.
     fn side(&mut self) -> Value {
         let all: Vec<String> = self.nodes().into_iter().chain(self.client_names()).collect();
         match self.dice().below(6) {
@@ -241,7 +244,7 @@ impl Land {
         }
     }
 
-    /// What belongs to steps.
+    /// Generates the values for the keys of steps.
     pub(super) fn of_step(
         &mut self,
         object: ObjectId,
@@ -253,7 +256,7 @@ impl Land {
             (ObjectId::Chaos, "for") => json!(format!("{}ms", self.dice().scale(2_000, 20_000))),
             (ObjectId::Chaos, "every") => json!(shapes::durations(self.dice(), 50, 3_000)),
             (ObjectId::Chaos, "keep") => json!({ "quorum": true, "min_isr": true }),
-            // Each seed draws its own kinds of those that can be covered.
+            // Each seed draws its own subset of the fault kinds that can be covered.
             (ObjectId::Chaos, "faults") => return away,
             (ObjectId::Cut | ObjectId::Reset, "between") => json!([self.side(), "rest"]),
             (ObjectId::Link, "from" | "to") => {
@@ -278,7 +281,8 @@ impl Land {
     }
 }
 
-/// How often a verb comes. Those that only go with others, or that ask for something, come with these.
+/// Returns the relative frequency of a verb. Repairs and expectations have weight 0: they are generated only
+/// together with other verbs.
 fn weight(verb: VerbKind) -> usize {
     match verb {
         VerbKind::Chaos | VerbKind::Command => 6,

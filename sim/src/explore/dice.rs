@@ -1,33 +1,33 @@
-//! What the drawing of scenarios draws from: a stream of chance for each purpose.
+//! Random number generation for scenarios, with a separate stream for each purpose.
 
 use crate::world::chance::{Chance, derive};
 
-/// A stream of chance.
+/// A seeded random stream with the distributions that the generator needs.
 #[derive(Clone, Debug)]
 pub struct Dice(Chance);
 
 impl Dice {
-    /// The stream of a seed for one purpose. What is drawn for one purpose leaves the others as they were.
+    /// Returns a seed's stream for one purpose. Draws from one stream do not affect the others.
     pub fn of(seed: u64, purpose: &str) -> Dice {
         Dice(derive(seed, &format!("explore/{purpose}")))
     }
 
-    /// A number below a bound, which is not 0.
+    /// Returns a number in `0..bound`. `bound` must not be 0.
     pub fn below(&mut self, bound: usize) -> usize {
         self.0.below(bound as u64) as usize
     }
 
-    /// Whether one of so many cases came.
+    /// Returns true with probability `1 / cases`.
     pub fn one_in(&mut self, cases: usize) -> bool {
         self.below(cases) == 0
     }
 
-    /// One of several, of which there is at least one.
+    /// Returns a random element of a non-empty slice.
     pub fn pick<'a, T>(&mut self, all: &'a [T]) -> &'a T {
         &all[self.below(all.len())]
     }
 
-    /// One of several with their weights, of which at least one is not 0.
+    /// Returns a random element by weight. At least one weight must be non-zero.
     pub fn weighted<'a, T>(&mut self, all: &'a [(usize, T)]) -> &'a T {
         let mut left = self.below(all.iter().map(|(weight, _)| weight).sum());
         for (weight, one) in all {
@@ -36,15 +36,15 @@ impl Dice {
             }
             left -= weight;
         }
-        unreachable!("the weights add up to their sum")
+        unreachable!("the random number is below the sum of the weights")
     }
 
-    /// A number from `low` to `high`, each as likely.
+    /// Returns a uniformly distributed number in `low..=high`.
     pub fn between(&mut self, low: i64, high: i64) -> i64 {
         low + self.0.below(high.abs_diff(low).saturating_add(1)) as i64
     }
 
-    /// A number from `low` to `high`, each order of magnitude as likely.
+    /// Returns a number in `low..=high`, with each order of magnitude equally likely.
     pub fn scale(&mut self, low: i64, high: i64) -> i64 {
         if low <= 0 {
             return if high <= 0 || self.one_in(4) { low } else { self.scale(1, high) };
@@ -54,7 +54,7 @@ impl Dice {
         (from + self.0.below(from as u64) as i64).min(high)
     }
 
-    /// The same list in another order.
+    /// Returns a shuffled copy of a slice.
     pub fn shuffled<T: Clone>(&mut self, all: &[T]) -> Vec<T> {
         let mut all = all.to_vec();
         for end in (1..all.len()).rev() {

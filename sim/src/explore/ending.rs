@@ -1,19 +1,20 @@
-//! How a drawn scenario ends: everything is healed, and while the clients still live they have to get on.
+//! The liveness phase of a generated scenario: all faults are healed, and the clients must then make
+//! progress.
 //!
-//! What a run waits for behind its last step is a cluster without those who write to it. So a program that stands still
-//! though all nodes are well would never be noticed, nor a group that never becomes stable. Therefore each drawn scenario
-//! has some more steps, which are written while it runs:
+//! After its last step, a run normally waits for the cluster to settle without its producers. That would miss
+//! a client that is stuck although all nodes are healthy, or a group that never becomes stable. Each
+//! generated scenario therefore gets further steps, which are produced while it runs:
 //!
-//! 1. All faults end, all nodes run, and whoever administers or harasses the cluster stops.
+//! 1. All faults end, all nodes run, and admin and hostile clients stop.
 //! 2. Every partition has a leader.
-//! 3. Every group becomes stable, and every producer gets messages through.
-//! 4. The producers stop, and every group reads and commits what there is.
-//! 5. In some scenarios nothing happens for many minutes, in which groups must stay stable. Then the producers start
-//!    again, and 3 and 4 come once more. Only there do Kafka's slow timers run out: those of rebalances, idle connections,
-//!    old metadata, retention and producer ids.
+//! 3. Every group becomes stable, and every producer gets acknowledgements.
+//! 4. The producers stop, and every group reads and commits all records.
+//! 5. Some scenarios then idle for many minutes, during which groups must stay stable. The producers restart,
+//!    and 3 and 4 are repeated. Only this exercises Kafka's slow timers: those for rebalances, idle
+//!    connections, metadata age, retention and producer ids.
 //!
-//! [`Patience`] says how long each may take, and [`excuse`] who need not. They are ordinary steps, so the file that is
-//! written with them expects the same of any other build.
+//! [`LivenessBounds`] sets the deadlines and [`exemption`] the exemptions. These are ordinary steps, so the
+//! saved scenario file expects the same of any other build.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -32,15 +33,16 @@ use crate::runner::view::Look;
 use crate::scenario::{ClientKind, Duration, step_of};
 use crate::world::{ProcState, SimTime, World};
 
-/// Partitions may take so long until they have leaders: what holds them up longer is told by the end of the run.
+/// Deadline for all partitions to have a leader. A longer outage is diagnosed at the end of the run.
 const LED: Duration = Duration(10 * MINUTE);
-/// Who has not got on after so long may have an excuse by now: nobody waits for hours to hear it.
+/// Maximum wait of one step, in nanoseconds. Exemptions are checked after each such wait, so an exempt client
+/// does not hold up the run for hours.
 const AT_A_STRETCH: u64 = 10 * MINUTE;
 const MINUTE: u64 = 60_000_000_000;
-/// So many times nodes are looked at for a minute, and started again if they have ended by themselves.
+/// Maximum number of rounds in which halted nodes are restarted and given a minute to come up.
 const LOOKS: usize = 8;
 
-/// What comes next.
+/// The next stage of the liveness phase.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Part {
     Heal,
@@ -54,12 +56,12 @@ enum Part {
     Over,
 }
 
-/// A step, and what it expects something of.
+/// A queued step, with the subject of its expectation.
 #[derive(Clone, Debug)]
 struct Next {
     step: Value,
     of: Option<Subject>,
-    /// How much longer that may take than this step waits, in nanoseconds.
+    /// The part of the deadline that remains after this step's wait, in nanoseconds.
     spare: u64,
 }
 
@@ -71,39 +73,38 @@ impl Next {
     }
 }
 
-/// The steps that were played, in the words of the file. They outlive a run that ends with a crash.
+/// The executed steps in scenario file syntax. They are shared so that they survive a crash of the run.
 #[derive(Clone, Debug, Default)]
 pub struct Written(Arc<Mutex<Vec<Value>>>);
 
 impl Written {
-    /// They.
     pub fn steps(&self) -> MutexGuard<'_, Vec<Value>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// The end of a scenario, which is written while it runs.
+/// Generates the final steps of a scenario while it runs.
 #[derive(Clone, Debug)]
 pub struct Ending {
-    /// How many steps the file had before.
+    /// The number of steps that the file had originally.
     before: usize,
     part: Part,
-    /// A lull is still to come.
+    /// True if an idle period is still to come.
     lull: bool,
     /// The producers that were stopped.
     silenced: Vec<String>,
     queue: VecDeque<Next>,
     written: Written,
-    /// The last one, with the time at which it began.
+    /// The last step, with its start time.
     last: Option<(Next, SimTime)>,
-    /// The kinds of exemption ([`Excuse::kind`]) by which an expectation was waived.
+    /// The kinds of exemption ([`LivenessExemption::kind`]) by which an expectation was waived.
     pub waived: SortedSet<&'static str>,
     /// The largest number of replicas on one broker at the end of the run, internal topics included.
     pub partitions_per_broker: usize,
 }
 
 impl Ending {
-    /// Of a drawn scenario. It is written there.
+    /// Creates the phase for a generated scenario. Its steps are appended to `written`.
     pub fn of(drawn: &Drawn, written: Written) -> Ending {
         Ending {
             before: drawn.scenario.steps.len(),
@@ -126,7 +127,7 @@ impl Ending {
         self.queue.push_back(Next::expecting(&what, within, of));
     }
 
-    /// Writes the steps of a part, and says which one comes then.
+    /// Queues the steps of the current stage and advances to the next one.
     fn write(&mut self, look: &Look<'_>) {
         self.part = match self.part {
             Part::Heal => self.heal(look),
@@ -149,7 +150,7 @@ impl Ending {
             match look.world.state(proc) {
                 ProcState::Down | ProcState::Halted => self.add(json!({ "start": name })),
                 ProcState::Paused => self.add(json!({ "resume": name })),
-                // A log directory that was given up comes back with a new process only.
+                // An offline log directory comes back only with a new process.
                 _ if look.world.node(proc).is_some_and(|node| node.has_offline_log_dir()) => {
                     self.add(json!({ "kill": name }));
                     self.add(json!({ "start": name }));
@@ -170,10 +171,10 @@ impl Ending {
         Part::Nodes { looks: 0 }
     }
 
-    /// Whoever looks after nodes starts those again that have ended, as one does that could not register in time.
+    /// Restarts halted nodes as a supervisor would, for example one that could not register in time.
     fn nodes(&mut self, look: &Look<'_>, looks: usize) -> Part {
-        let nodes = look.player.scenario.cluster.nodes.iter().map(|node| &node.name);
-        let missing: Vec<&String> = nodes.filter(|name| look.node_state(name) != "running").collect();
+        let names = look.player.scenario.cluster.nodes.iter().map(|node| &node.name);
+        let missing: Vec<&String> = names.filter(|name| look.node_state(name) != "running").collect();
         if missing.is_empty() {
             return Part::Leaders;
         }
@@ -325,7 +326,7 @@ impl Script for Ending {
         true
     }
 
-    /// A step that nobody has to meet is not in the file: there time passes instead.
+    /// If the failed step is exempt, replaces it in the file by a wait of the same length.
     fn tolerates_failure(&mut self, player: &ScenarioRunner, world: &World) -> bool {
         let Some((Next { step, of: Some(of), spare }, since)) = self.last.take() else { return false };
         let look = Look { player, world };
@@ -348,7 +349,7 @@ impl Script for Ending {
             }
         }
         let passed = Duration(world.now().since(since).0);
-        *self.written.steps().last_mut().expect("it was played") = json!({ "wait": passed.to_string() });
+        *self.written.steps().last_mut().expect("the failed step was recorded when it started") = json!({ "wait": passed.to_string() });
         true
     }
 }

@@ -1,4 +1,4 @@
-//! What went wrong in drawn scenarios, by its cause.
+//! Runs generated scenarios and groups their failures by cause.
 
 use std::sync::{Arc, Mutex};
 
@@ -11,35 +11,34 @@ use crate::runner::{self, RunError, RunOptions};
 use crate::shrink::{Goal, Tried, write};
 use crate::sweep::line::Line;
 
-/// A run of what a seed drew.
+/// The result of running a seed's generated scenario.
 #[derive(Clone, Debug)]
 pub struct Run {
-    /// What is kept of it.
     pub line: Line,
-    /// What went wrong, if something did.
+    /// The cause of the failure; `None` if the run passed.
     pub cause: Option<String>,
-    /// The file.
+    /// The text of the scenario file.
     pub text: String,
     /// The largest number of replicas on one broker; 0 if the run crashed.
     pub partitions_per_broker: usize,
-    /// Why findings of the checkers were no broken guarantees, by kind.
+    /// The kinds of exemption that applied to findings of the checkers.
     pub exempt_findings: SortedSet<&'static str>,
-    /// Why liveness expectations were waived, by kind.
+    /// The kinds of exemption by which liveness expectations were waived.
     pub waived_expectations: SortedSet<&'static str>,
 }
 
-/// The kind of exemption of a run in which a client got nothing through.
+/// The kind of exemption for a run in which a client made no progress at all.
 const SILENT_CLIENT: &str = "a client got nothing through";
 
 /// A generated scenario that cannot be run.
 #[derive(Debug, thiserror::Error)]
-#[error("error: what seed {seed} draws cannot be run: {source}\n  = help: {}", reproduce(*seed))]
+#[error("error: the scenario generated from seed {seed} cannot be run: {source}\n  = help: {}", reproduce(*seed))]
 pub struct ExploreError {
     pub seed: u64,
     pub source: RunError,
 }
 
-/// Draws a scenario and runs it, and writes its end meanwhile.
+/// Generates a seed's scenario and runs it, including the liveness phase.
 pub fn run(seed: u64) -> Result<Run, ExploreError> {
     let mut drawn = draw(seed);
     let written = Written::default();
@@ -56,7 +55,7 @@ pub fn run(seed: u64) -> Result<Run, ExploreError> {
             waived_expectations.extend(outcome.only_lacks_progress.then_some(SILENT_CLIENT));
             partitions_per_broker = ending.partitions_per_broker;
             let tried = Tried { report: outcome.report, waits: outcome.waits };
-            // Nobody promised that the settings that were drawn let everybody's messages through.
+            // Random settings do not guarantee that every client can make progress.
             let cause = if outcome.only_lacks_progress { None } else { cause(&tried) };
             (Line::of(0, &tried.report), cause)
         }
@@ -66,63 +65,63 @@ pub fn run(seed: u64) -> Result<Run, ExploreError> {
         }
         Err(source) => return Err(ExploreError { seed, source }),
     };
-    let steps = drawn.document["steps"].as_array_mut().expect("they were drawn");
+    let steps = drawn.document["steps"].as_array_mut().expect("a generated scenario has an array of steps");
     steps.append(&mut written.steps());
     let text = write::text(&drawn.document);
     Ok(Run { line, cause, text, partitions_per_broker, exempt_findings, waived_expectations })
 }
 
-/// The line that runs what a seed draws.
+/// Returns the command line that runs a seed's scenario.
 pub fn reproduce(seed: u64) -> String {
     format!("highwater run {} --seed {seed}", name(seed))
 }
 
-/// Why a run went wrong: the same for all that went wrong in the same way and at the same place.
+/// Returns the cause of a failed run, which is equal for runs that fail in the same way at the same point.
 fn cause(run: &Tried) -> Option<String> {
     let goal = Goal::of(run, None)?;
     if goal.cause.is_none() {
         return Some(goal.to_string());
     }
-    // Behind the colon stands what the cluster waits for; the first of it is enough.
+    // The text after the colon lists what the cluster is waiting for; its first item is enough.
     let why = run.report.why.as_deref().unwrap_or_default();
     let (_, what) = why.split_once(": ").unwrap_or(("", why));
     Some(format!("{}: {}", goal.verdict.word(), plain(what.split("; ").next().unwrap_or(what))))
 }
 
-/// A text without the words that have numbers: names, offsets and times are others in each run.
+/// Replaces the words that contain digits, because names, offsets and times differ between runs.
 fn plain(text: &str) -> String {
     let first = text.lines().next().unwrap_or_default();
     let words =
         first.split(' ').map(|word| if word.contains(|c: char| c.is_ascii_digit()) { "…" } else { word });
-    let mut plain: Vec<&str> = words.collect();
-    plain.dedup();
-    plain.join(" ")
+    let mut masked: Vec<&str> = words.collect();
+    masked.dedup();
+    masked.join(" ")
 }
 
-/// Findings by their causes.
+/// Failed runs, grouped by cause.
 #[derive(Clone, Debug, Default)]
 pub struct Findings(SortedMap<String, Finding>);
 
-/// What was found several times.
+/// The runs that failed with the same cause.
 #[derive(Clone, Debug)]
 pub struct Finding {
     /// The first run, which is shown and shrunk.
     pub first: Line,
-    /// Its file.
+    /// The scenario file of the first run.
     pub text: String,
-    /// Its seeds.
+    /// The seeds of all these runs.
     pub seeds: Vec<u64>,
 }
 
 impl Findings {
-    /// Adds what a run found.
+    /// Adds a run if it failed.
     pub fn add(&mut self, run: &Run) {
         let Some(cause) = &run.cause else { return };
         let finding = || Finding { first: run.line.clone(), text: run.text.clone(), seeds: Vec::new() };
         self.0.entry(cause.clone()).or_insert_with(finding).seeds.push(run.line.seed);
     }
 
-    /// By cause, those of the lowest seed first.
+    /// Returns the findings with their causes, ordered by their first seed.
     pub fn all(&self) -> Vec<(&str, &Finding)> {
         let mut all: Vec<(&str, &Finding)> =
             self.0.iter().map(|(cause, found)| (cause.as_str(), found)).collect();

@@ -1,4 +1,5 @@
-//! The cluster, its topics and its clients: who is there, and what names mean in each place of a file.
+//! Generates the cluster, topics and clients of a scenario, and supplies valid names for the keys that refer
+//! to them.
 
 use client::config::ClientKind as Kind;
 use serde_json::{Map, Value, json};
@@ -12,75 +13,71 @@ use crate::scenario::BOOTSTRAP_SERVERS;
 use crate::scenario::format::CLIENT_KINDS;
 use crate::scenario::shape::ObjectId;
 
-/// A topic of the file.
+/// A generated topic.
 #[derive(Clone, Debug)]
 pub struct Topic {
-    /// Its name.
     pub name: String,
-    /// How many partitions.
     pub partitions: i64,
-    /// It takes no message without a key.
+    /// True if the topic is compacted and therefore rejects messages without keys.
     pub compacted: bool,
 }
 
-/// A client of the file.
+/// A generated client.
 #[derive(Clone, Debug, Default)]
 pub struct Client {
-    /// Its name.
     pub name: String,
-    /// Of which kind it is.
     pub kind: &'static str,
     /// The group of which it is a member.
     pub group: Option<String>,
-    /// The topic that it copies, if it does.
+    /// The topic that it copies from, if any.
     pub from: Option<String>,
-    /// The topic that it writes to, if it does.
+    /// The topic that it writes to, if any.
     pub to: Option<String>,
-    /// What it writes may have no keys.
+    /// True if its messages may have no keys.
     pub keyless: bool,
-    /// A step starts it.
+    /// True if a step starts it instead of the start of the run.
     pub later: bool,
 }
 
-/// Who is there.
+/// Generates a scenario, and tracks the nodes, topics and clients generated so far.
 #[derive(Clone, Debug)]
 pub struct Land {
     dice: Dice,
     /// The number of partitions, topics and groups beyond the few that every scenario has.
     pub size: Size,
-    /// Times are so many times as short as Kafka's.
+    /// The factor by which Kafka's default timeouts and intervals are shortened.
     pub pace: i64,
     /// The ids of brokers.
     pub brokers: Vec<i64>,
     /// The ids of controllers.
     pub controllers: Vec<i64>,
-    /// Who stands in the metadata log as a voter can be changed.
+    /// True if the voter set is stored in the metadata log and can change (KIP-853).
     pub voters_change: bool,
-    /// Whoever asks for a topic that is not there makes it.
+    /// True for `auto.create.topics.enable`.
     pub auto_create: bool,
-    /// At the end nothing happens for many minutes.
+    /// True if the liveness phase includes an idle period of many minutes.
     pub lull: bool,
     /// The `cleanup.policy` of topics that have none of their own.
     pub cleanup: String,
-    /// Topics that are there from the start.
+    /// The topics that exist from the start.
     pub topics: Vec<Topic>,
-    /// Clients that were drawn so far.
+    /// The clients generated so far.
     pub clients: Vec<Client>,
 }
 
 /// Log directories of brokers that have several.
 const DIRS: &str = "/disks/a,/disks/b";
-/// The names of groups: few, so that clients of all kinds meet in one.
+/// The group names. There are few, so that clients of different kinds share a group.
 const GROUPS: [&str; 3] = ["g1", "g2", "g3"];
 
 /// The largest topic that is drawn: Kafka creates a topic in one batch of at most 10,000 records.
 const MOST_PARTITIONS: i64 = 9_000;
 
-/// The setting of a static member.
+/// The setting that makes a consumer a static member.
 const STATIC_ID: &str = "group.instance.id";
 
 impl Land {
-    /// Of a seed: brokers and controllers, and nothing else yet.
+    /// Creates the generator for a seed, and chooses the brokers and controllers.
     pub fn of(seed: u64) -> Land {
         let mut dice = Dice::of(seed, "cluster");
         let few = [(3, 1), (1, 2), (10, 3), (3, 4), (3, 5)];
@@ -94,7 +91,7 @@ impl Land {
         let voters_change = !combined && controllers.len() > 1 && dice.one_in(3);
         let pace = *dice.weighted(&[(3, 1), (2, 3), (5, 8)]);
         let auto_create = dice.one_in(8);
-        // Even an idle cluster sends frames: the more, the faster its pace and the more pairs of brokers it has.
+        // Even an idle cluster sends frames, in proportion to its speedup and its number of broker pairs.
         let lull = count <= 5 && dice.one_in(2 * pace as usize);
         let size = Size::draw(&mut Dice::of(seed, "size"), count);
         // So does each consumer, and each periodic task visits every partition.
@@ -114,33 +111,33 @@ impl Land {
         }
     }
 
-    /// From now on chance comes from another stream.
+    /// Switches to the random stream for another purpose.
     pub fn turn(&mut self, seed: u64, purpose: &str) {
         self.dice = Dice::of(seed, purpose);
     }
 
-    /// Whether each broker is a controller too.
+    /// Returns true if every broker is also a controller.
     pub fn is_combined(&self) -> bool {
         self.brokers == self.controllers
     }
 
-    /// The names of the brokers.
+    /// Returns the names of the brokers.
     pub fn broker_names(&self) -> Vec<String> {
         self.brokers.iter().map(|id| format!("broker-{id}")).collect()
     }
 
-    /// The names of all nodes.
+    /// Returns the names of all nodes.
     pub fn nodes(&self) -> Vec<String> {
         let others = self.controllers.iter().filter(|id| !self.brokers.contains(id));
         self.broker_names().into_iter().chain(others.map(|id| format!("controller-{id}"))).collect()
     }
 
-    /// The names of the clients that may be touched by steps: those of one process.
+    /// Returns the names of the clients, for use as targets of steps.
     pub fn client_names(&self) -> Vec<String> {
         self.clients.iter().map(|client| client.name.clone()).collect()
     }
 
-    /// The replicas that a partition may have.
+    /// Returns a random replication factor.
     pub fn replicas(&mut self) -> i64 {
         let most = self.brokers.len() as i64;
         match self.dice.below(8) {
@@ -149,13 +146,13 @@ impl Land {
         }
     }
 
-    /// A partition of a topic that is there from the start.
+    /// Returns a random partition of an initial topic.
     pub fn partition(&mut self) -> String {
         let topic = self.dice.pick(&self.topics).clone();
         format!("{}-{}", topic.name, self.dice.between(0, topic.partitions - 1))
     }
 
-    /// The name of a topic: seldom of one that commands make.
+    /// Returns a random topic name, occasionally that of the scratch topic.
     pub fn topic(&mut self) -> String {
         if self.dice.one_in(16) {
             return commands::SCRATCH.to_owned();
@@ -163,7 +160,8 @@ impl Land {
         self.dice.pick(&self.topics).name.clone()
     }
 
-    /// The name of a topic to write to. Who writes to one that is not there shows little, unless that makes it.
+    /// Returns a topic for a producer. The scratch topic is rare unless topics are auto-created, since
+    /// writing to a missing topic tests little.
     fn written(&mut self) -> String {
         let seldom = if self.auto_create { 4 } else { 256 };
         if self.dice.one_in(seldom) {
@@ -172,7 +170,7 @@ impl Land {
         self.dice.pick(&self.topics).name.clone()
     }
 
-    /// The name of a topic to read: mostly of one to which somebody writes.
+    /// Returns a topic to read, usually one that a client writes to.
     fn source(&mut self) -> String {
         let written: Vec<String> = self.clients.iter().filter_map(|client| client.to.clone()).collect();
         if written.is_empty() || self.dice.one_in(8) {
@@ -182,7 +180,7 @@ impl Land {
         }
     }
 
-    /// The name of a topic for what is copied from another one. Nobody copies in a circle: that would grow for ever.
+    /// Returns a target topic for a copy of `from`. Cycles are excluded because they would grow forever.
     fn target(&mut self, from: &str) -> Option<String> {
         let mut before = vec![from.to_owned()];
         let mut next = 0;
@@ -192,14 +190,14 @@ impl Land {
             before.extend(sources.into_iter().filter(|source| !before.contains(source)).collect::<Vec<_>>());
             next += 1;
         }
-        // A compacted topic takes nothing without a key.
+        // A compacted topic rejects messages without keys.
         let keyless = self.is_keyless(from);
         let can_be = |topic: &&Topic| !(before.contains(&topic.name) || keyless && topic.compacted);
         let ends: Vec<&Topic> = self.topics.iter().filter(can_be).collect();
         if ends.is_empty() { None } else { Some(self.dice.pick(&ends).name.clone()) }
     }
 
-    /// The name of a group: often of one that has members already.
+    /// Returns a group name, often that of a group which already has members.
     fn group(&mut self) -> String {
         let taken: Vec<String> = self.clients.iter().filter_map(|client| client.group.clone()).collect();
         if taken.is_empty() || self.dice.one_in(2) {
@@ -209,18 +207,17 @@ impl Land {
         }
     }
 
-    /// Whether somebody writes messages without keys to a topic.
+    /// Returns true if a client writes messages without keys to the topic.
     fn is_keyless(&self, topic: &str) -> bool {
         self.clients.iter().any(|client| client.keyless && client.to.as_deref() == Some(topic))
     }
 
-    /// The cluster.
     pub fn cluster(&mut self) -> Option<Value> {
         let mut cluster = shapes::object(self, shapes::table(shapes::scenario(), "cluster"))?;
         if let Some(policy) = cluster["config"]["log.cleanup.policy"].as_str() {
             policy.clone_into(&mut self.cleanup);
         }
-        // A topic with more replicas than there are brokers is never made: no group would have a coordinator.
+        // A topic with more replicas than brokers is never created, so no group would have a coordinator.
         let most = self.brokers.len() as i64;
         if let Some(config) = cluster.get_mut("config").and_then(Value::as_object_mut) {
             config.retain(|name, value| {
@@ -230,7 +227,7 @@ impl Land {
         Some(cluster)
     }
 
-    /// A few small topics, and those that give the cluster its size.
+    /// Generates a few small topics, and further ones that bring the cluster to its size.
     pub fn draw_topics(&mut self) -> Option<Value> {
         let mut all = Vec::new();
         for name in ["a", "b", "c", "d"].into_iter().take(1 + self.dice.below(4)) {
@@ -260,17 +257,18 @@ impl Land {
         self.topics.push(Topic { name: name.to_owned(), partitions, compacted: false });
         let topic = shapes::object(self, shapes::table(shapes::scenario(), "topics"))?;
         let policy = topic["config"]["cleanup.policy"].as_str().unwrap_or(&self.cleanup);
-        self.topics.last_mut().expect("it was added").compacted = policy.contains("compact");
+        self.topics.last_mut().expect("the topic was pushed above").compacted = policy.contains("compact");
         Some(topic)
     }
 
-    /// Clients: always one that writes.
+    /// Generates the clients, with at least one producer and one consumer.
     pub fn draw_clients(&mut self) -> Option<Value> {
         let table = shapes::table(shapes::scenario(), "clients");
         let (mut all, count) = (Map::new(), 2 + self.dice.below(5));
-        // Who copies needs two topics.
+        // A transactional client needs two topics.
         let can_be = |kind: &&str| self.topics.len() > 1 || *kind != "transactional";
-        // More can go wrong between a program that copies and the cluster than anywhere else.
+        // Transactional clients have the most complex interaction with the cluster, so they get a higher
+        // weight.
         let kinds = CLIENT_KINDS.into_iter().chain(["transactional"; 2]);
         let kinds: Vec<&str> = kinds.filter(can_be).collect();
         for number in 0..count + self.size.groups {
@@ -288,7 +286,7 @@ impl Land {
                 client["group"] = json!(format!("g{}", GROUPS.len() + 1 + number - count));
             }
             let copied = client["from"].as_str().is_some_and(|from| self.is_keyless(from));
-            let drawn = self.clients.last_mut().expect("it was added");
+            let drawn = self.clients.last_mut().expect("the client was pushed above");
             let word = |key: &str| client[key].as_str().map(str::to_owned);
             drawn.group = word("group").filter(|_| is_member);
             drawn.from = word("from").filter(|_| kind == "transactional");
@@ -342,14 +340,14 @@ impl Land {
         if kinds.contains(&Kind::Consumer) {
             drawn.insert("auto.offset.reset".to_owned(), json!("earliest"));
             if self.dice.one_in(4) {
-                let name = &self.clients.last().expect("it is being drawn").name;
+                let name = &self.clients.last().expect("a client is pushed before its settings are generated").name;
                 drawn.insert(STATIC_ID.to_owned(), json!(name));
             }
         }
         json!(drawn)
     }
 
-    /// What belongs to a cluster, its nodes and its topics.
+    /// Generates the values for the keys of the cluster, its nodes and its topics.
     fn of_cluster(&mut self, object: ObjectId, key: &str) -> Option<Word> {
         Some(Word::Is(match (object, key) {
             (ObjectId::Cluster, "brokers") => self.brokers_in_file(),
@@ -357,13 +355,13 @@ impl Land {
             (ObjectId::Cluster, "controllers") => json!(self.controllers.len()),
             (ObjectId::Cluster, "config") => self.node_settings(),
             (ObjectId::Cluster, "mutants") => return Some(Word::Away),
-            // A node that begins with nothing is sent a mebibyte of the metadata log within one request's time.
+            // A node with an empty disk must receive one MiB of the metadata log within one request timeout.
             (ObjectId::Network, "bandwidth") => {
                 json!(format!("{}KiB/s", self.dice.scale(1_024 * self.pace, 20_000)))
             }
             (ObjectId::Network, "latency") => json!(format!("100us..{}us", self.dice.scale(200, 5_000))),
             (ObjectId::Network, "connect") => json!(shapes::durations(&mut self.dice, 1, 50)),
-            // What comes later than sessions last fences brokers for ever.
+            // Latencies above the session timeout would keep brokers fenced forever.
             (ObjectId::LatencyTail, "latency") => {
                 json!(shapes::durations(&mut self.dice, 10, 4_000 / self.pace))
             }
@@ -382,7 +380,7 @@ impl Land {
         }))
     }
 
-    /// What belongs to clients.
+    /// Generates the values for the keys of clients.
     fn of_client(&mut self, object: ObjectId, key: &str, so_far: &Map<String, Value>) -> Option<Word> {
         let away = Some(Word::Away);
         Some(Word::Is(match (object, key) {
@@ -394,7 +392,7 @@ impl Land {
             (ObjectId::AdminClient, "config" | "rack") | (ObjectId::Producer, "rack") => return away,
             (_, "start") if !self.dice.one_in(5) => return away,
             (_, "start") => json!("later"),
-            // Two processes with one id take each other's place.
+            // Two processes with the same instance id would fence each other.
             (_, "instances") if so_far.get("config").is_some_and(|c| c.get(STATIC_ID).is_some()) => {
                 return away;
             }
@@ -402,7 +400,7 @@ impl Land {
             (_, "instances") => json!(self.dice.between(1, 3)),
             (_, "rack") => json!(self.dice.pick(&["a", "b", "c"])),
             (_, "processing") if !self.dice.one_in(3) => return away,
-            // Who is slower than the others write is never done.
+            // A consumer that is slower than the producers never catches up.
             (_, "processing") => json!(shapes::duration(&mut self.dice, 1, 4)),
             (ObjectId::TransactionalClient, "transaction_size") => match self.dice.below(8) {
                 0 => json!(self.dice.scale(1, 10)),
@@ -424,13 +422,13 @@ impl Land {
                 Some(target) => json!(target),
                 None => return away,
             },
-            // Who aborts each transaction copies the same messages for ever.
+            // A client that aborts every transaction copies the same messages forever.
             (ObjectId::TransactionalClient, "abort_every") => match self.dice.between(0, 7) {
                 1 => json!(0),
                 every => json!(every),
             },
             (ObjectId::TransactionalClient, "group") => json!(self.group()),
-            // A consumer has a group, or partitions of its own.
+            // A consumer either subscribes or has manually assigned partitions.
             (ObjectId::Consumer, "topics") if self.dice.one_in(4) => return away,
             (ObjectId::Consumer, "topics") => {
                 let mut topics = vec![self.source()];
@@ -441,7 +439,7 @@ impl Land {
                 json!(topics)
             }
             (ObjectId::Consumer, "group") if so_far.contains_key("topics") => json!(self.group()),
-            // Who is no member commits for a group that nobody else has.
+            // A consumer with manual assignment commits to a group of its own.
             (ObjectId::Consumer, "group") if !so_far.contains_key("instances") && self.dice.one_in(2) => {
                 json!(format!("of-{}", self.clients.last()?.name))
             }

@@ -1,12 +1,14 @@
-//! Exploring: each seed draws a whole scenario of its own, and runs it.
+//! Exploration: each seed generates its own scenario and runs it.
 //!
-//! A sweep runs one scenario many times, and finds what that scenario can show. What nobody thought of needs other
-//! clusters, settings, clients and orders of events. [`shapes`] draws them from the tables by which files are checked,
-//! [`settings`] from Kafka's own, [`size`] how large it is; [`land`] knows who is there and what names mean, [`commands`] has a line for each tool,
-//! [`deeds`] puts faults into an order, and [`settle`] takes out what cannot be run. What is left is an ordinary file.
+//! A sweep runs one scenario with many seeds, and finds only what that scenario can expose. Unforeseen bugs
+//! need other clusters, settings, clients and event orders. [`schema_values`] generates them from the
+//! scenario schema, [`settings`] from Kafka's configuration tables, and [`size`] chooses the scale.
+//! [`generator`] creates the nodes, topics and clients, [`commands`] has templates for each tool,
+//! [`schedule`] orders the faults, and [`prune_invalid`] removes what validation rejects. The result is an
+//! ordinary scenario file.
 //!
-//! A drawn file expects nothing but what its configuration promises, that clients get on once everything is healed
-//! ([`ending`]), and that everything comes to rest at its end.
+//! A generated scenario expects only that the guarantees of its configuration hold, that clients make
+//! progress after healing ([`liveness`]), and that the cluster settles at the end.
 
 pub mod commands;
 pub mod deeds;
@@ -26,32 +28,33 @@ use serde_json::{Map, Value, json};
 use crate::scenario::Scenario;
 use land::Land;
 
-/// A scenario that a seed has drawn.
+/// A scenario that was generated from a seed.
 #[derive(Clone, Debug)]
 pub struct Drawn {
-    /// The file.
+    /// The scenario file as JSON.
     pub document: Value,
-    /// The same, read.
+    /// The parsed scenario.
     pub scenario: Scenario,
-    /// Whether its end has many minutes in which nothing happens.
+    /// True if the liveness phase includes an idle period of many minutes.
     pub lull: bool,
 }
 
-/// What a seed draws: the same file each time.
+/// Generates a seed's scenario. The result is deterministic.
 pub fn draw(seed: u64) -> Drawn {
-    // Another attempt is another seed, far from those that anybody counts up to.
+    // A retry uses another seed, far from the range that users sweep.
     let mut drawn =
-        (0..).find_map(|attempt: u64| sketch(seed ^ attempt << 48)).expect("some file can be run");
+        (0..).find_map(|attempt: u64| sketch(seed ^ attempt << 48)).expect("some attempt generates a valid scenario");
     drawn.scenario.name = name(seed);
     drawn
 }
 
-/// The name of a drawn file.
+/// Returns the name of a seed's scenario.
 pub fn name(seed: u64) -> String {
     format!("explore-{seed}")
 }
 
-/// The text of what [`name`] calls so. Its end is written while it runs.
+/// Returns the file text for a name of the form that [`name`] returns. This runs the scenario, because its
+/// final steps are generated at run time.
 pub fn named(name: &str) -> Option<String> {
     let seed = name.strip_suffix(".json").unwrap_or(name).strip_prefix("explore-")?.parse().ok()?;
     findings::run(seed).ok().map(|run| run.text)

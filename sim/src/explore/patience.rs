@@ -1,5 +1,5 @@
-//! How long clients may take until they get on once everything is healed. It follows from their settings: whoever waits
-//! for an answer, for a member that died or for a transaction that nobody ends does so for as long as these say.
+//! Deadlines for progress after all faults have healed. They follow from the clients' settings, which bound
+//! the waits for a response, for a dead member and for an abandoned transaction.
 
 use broker_core::config::NODE_KEYS;
 use client::config::SETTINGS;
@@ -7,58 +7,61 @@ use client::config::SETTINGS;
 use crate::runner::ScenarioRunner;
 use crate::scenario::{Client, ClientKind, Duration, DurationRange, Scenario};
 
-/// What elections, metadata and the first connections take, in milliseconds.
+/// Allowance for elections, metadata propagation and the first connections, in milliseconds.
 const CLUSTER: u64 = 30_000;
-/// What a transaction takes on average in a network that loses one packet in twenty, in milliseconds.
+/// Average duration of a transaction on a network with 5% packet loss, in milliseconds.
 const COMMIT: u64 = 2_000;
-/// So many messages follow one another until a transaction is over.
+/// The number of sequential network messages in one transaction.
 const MESSAGES_OF_COMMIT: f64 = 60.0;
 
-/// Knows the settings of a run.
+/// Computes liveness deadlines from the settings of a run.
 pub struct Patience<'a> {
     scenario: &'a Scenario,
-    /// A group that was given partitions, or a transaction that began, under a clock that was ahead waits for the right
-    /// one to get there.
+    /// The largest clock skew so far, in milliseconds. An assignment or a transaction that was timestamped by
+    /// a fast clock waits until the correct clock catches up.
     leapt: u64,
 }
 
 impl<'a> Patience<'a> {
-    /// For the clients of a run.
     pub fn of(player: &'a ScenarioRunner) -> Patience<'a> {
         Patience { scenario: &player.scenario, leapt: player.max_clock_skew() / 1_000_000 }
     }
 
-    /// Until a message gets through: those before it may have to be given up.
+    /// Returns the deadline for a producer's next acknowledgement. Earlier messages may have to time out
+    /// first.
     pub fn of_producer(&self, client: &Client) -> Duration {
         let times = ["delivery.timeout.ms", "max.block.ms", "request.timeout.ms", "linger.ms"];
         told(CLUSTER + times.iter().map(|name| of_client(client, name)).sum::<u64>())
     }
 
-    /// Until a consumer that is no member has committed for its group.
+    /// Returns the deadline for a consumer with manual assignment to commit for its group.
     pub fn of_committer(&self, client: &Client) -> Duration {
         let times = ["auto.commit.interval.ms", "default.api.timeout.ms", "request.timeout.ms"];
         told(CLUSTER + times.iter().map(|name| of_client(client, name)).sum::<u64>())
     }
 
-    /// Until a group is stable: who died is out after its session, who is busy comes after `max.poll.interval.ms`, and a
-    /// commit before that may be tried for `default.api.timeout.ms`.
+    /// Returns the deadline for a group to become stable. A dead member is removed after its session timeout,
+    /// a busy one rejoins within `max.poll.interval.ms`, and a commit before that may be retried for
+    /// `default.api.timeout.ms`.
     pub fn of_group(&self, group: &str) -> Duration {
         told(self.stable(group))
     }
 
-    /// Until nothing of the past can make a group rebalance: its members hear of new partitions with new metadata only.
+    /// Returns the time after which no past event can cause a rebalance. Members learn of new partitions only
+    /// with a metadata refresh.
     pub fn until_calm(&self, group: &str) -> Duration {
         let metadata = self.longest(|client| joins(client, group), "metadata.max.age.ms");
         let leaders = 1_000 * self.of_node("leader.imbalance.check.interval.seconds");
         told(self.stable(group).max(2 * CLUSTER + metadata.max(leaders) + self.leapt))
     }
 
-    /// Until the longest timer of a rebalance has run out.
+    /// Returns the time after which the longest rebalance timer has expired.
     pub fn of_rebalance(&self, group: &str) -> Duration {
         told(CLUSTER + self.longest(|client| joins(client, group), "max.poll.interval.ms"))
     }
 
-    /// Until a group has read and committed so many records: transactions that nobody ends hide what is behind them.
+    /// Returns the deadline for a group to read and commit `lag` records. Abandoned transactions hide the
+    /// records after them until they time out.
     pub fn of_lag(&self, group: &str, lag: i64) -> Duration {
         let lag = u64::try_from(lag).unwrap_or(0);
         let open = self.longest(|_| true, "transaction.timeout.ms")
@@ -74,7 +77,7 @@ impl<'a> Patience<'a> {
                 }
                 _ => (0, 1, 0),
             };
-            // What is aborted is copied once more: with every second transaction, everything.
+            // Aborted records are copied again: if every second transaction aborts, the work doubles.
             let again = if aborted > 1 { aborted / (aborted - 1) } else { 1 };
             (lag * processing / 1_000_000 + lag / together * commit) * again
         };
@@ -82,7 +85,7 @@ impl<'a> Patience<'a> {
         told(self.stable(group) + open + members.map(records).max().unwrap_or(0))
     }
 
-    /// What a transaction takes on average.
+    /// Returns the average duration of a transaction, in milliseconds.
     fn of_commit(&self) -> u64 {
         let late = |(share, latency): (f64, DurationRange)| share * (latency.high.0 / 1_000_000) as f64;
         let late = self.scenario.cluster.network.tail.map_or(0.0, late);
@@ -108,7 +111,7 @@ impl<'a> Patience<'a> {
     }
 }
 
-/// Whether a client is a member of a group.
+/// Returns true if a client is a member of the group.
 pub fn joins(client: &Client, group: &str) -> bool {
     match &client.kind {
         ClientKind::Consumer { group: Some(of), topics, .. } => of == group && !topics.is_empty(),
@@ -117,7 +120,7 @@ pub fn joins(client: &Client, group: &str) -> bool {
     }
 }
 
-/// A number among the settings of a client.
+/// Returns a numeric setting of a client, or its default.
 pub fn of_client(client: &Client, name: &str) -> u64 {
     let default = || SETTINGS.iter().find(|setting| setting.name == name)?.default;
     let given = client.config.get(name).map(String::as_str);

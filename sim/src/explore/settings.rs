@@ -1,7 +1,7 @@
-//! Settings with values, drawn from Kafka's own tables.
+//! Generates random settings from Kafka's configuration tables.
 //!
-//! A setting is drawn by its type, its default and its bounds, so one that a table gets is drawn from then on. What a
-//! table allows and no cluster can live with stands in `SENSE`, with nothing else said of it.
+//! A value follows from the setting's type, default and bounds, so new settings are covered automatically.
+//! `CONSTRAINTS` excludes the values that are valid but would make a cluster unusable.
 
 use broker_core::config::{Check, ConfigKey, Kind, NODE_KEYS, TOPIC_KEYS, Update};
 use client::config::{ClientKind, SETTINGS, Setting};
@@ -9,18 +9,16 @@ use serde_json::{Map, Value, json};
 
 use super::dice::Dice;
 
-/// Whose settings.
+/// The owner of a group of settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Whose {
-    /// Every node's.
+    /// All nodes.
     Node,
-    /// A topic's.
     Topic,
-    /// A client's.
     Client(ClientKind),
 }
 
-/// What is known of a setting, whichever table it stands in.
+/// The properties of a setting, independent of the table that defines it.
 #[derive(Clone, Debug)]
 struct Known {
     name: &'static str,
@@ -29,19 +27,20 @@ struct Known {
     bounds: (i64, i64),
 }
 
-/// What makes sense beyond what a table says.
+/// A restriction on a setting's values beyond those of its table.
 #[derive(Clone, Copy, Debug)]
 enum Sense {
-    /// It is not drawn: it says how the world is wired, or ends what is to be watched.
+    /// Never generated, because it defines the wiring of the simulation or would disable the behaviour under
+    /// test.
     Never,
-    /// A number from here to there.
+    /// A number in this inclusive range.
     Between(i64, i64),
-    /// One of these.
+    /// One of these values.
     OneOf(&'static [&'static str]),
 }
 use Sense::{Between, Never, OneOf};
 
-/// By the beginning of a setting's name.
+/// Keyed by a prefix of the setting's name; the longest match wins.
 const SENSE: &[(&str, Sense)] = &[
     ("broker.id", Never),
     ("node.id", Never),
@@ -60,8 +59,8 @@ const SENSE: &[(&str, Sense)] = &[
     ("queued.", Never),
     ("transaction.two.phase.commit.enable", Never),
     ("controller.quorum.auto.join.enable", Never),
-    // A program that may not write, or write so much, shows nothing.
-    // No message is larger than 5,000 bytes, and a batch that is has to be split.
+    // A client whose writes are rejected tests nothing. Messages are at most 5,000 bytes, and a batch above
+    // the limit must be split.
     ("message.max.bytes", Between(6_000, 2_000_000)),
     ("max.message.bytes", Between(6_000, 2_000_000)),
     ("linger.ms", Between(1, 1_000)),
@@ -83,7 +82,7 @@ const SENSE: &[(&str, Sense)] = &[
     ("group.max.size", Never),
     ("group.consumer.max.size", Never),
     ("offset.metadata.max.bytes", Never),
-    // What is kept only for a while is kept longer than a fault lasts.
+    // Retention periods must be longer than any fault.
     ("log.retention", Never),
     ("log.roll.hours", Never),
     ("retention.ms", Between(60_000, 600_000)),
@@ -96,8 +95,7 @@ const SENSE: &[(&str, Sense)] = &[
     ("producer.id.expiration.ms", Between(600_000, 86_400_000)),
     ("transactional.id.expiration.ms", Between(600_000, 604_800_000)),
     ("transaction.max.timeout.ms", Never),
-    // Small ones are what makes something happen within seconds.
-    // A batch that is larger than a segment is refused.
+    // Small values trigger these actions within seconds. A batch that is larger than a segment is rejected.
     ("internal.segment.bytes", Between(40_000, 400_000)),
     ("segment.ms", Between(300, 60_000)),
     ("log.roll.ms", Between(300, 60_000)),
@@ -111,7 +109,7 @@ const SENSE: &[(&str, Sense)] = &[
     ("leader.imbalance.check.interval.seconds", Between(1, 300)),
     ("log.cleaner.dedupe.buffer.size", Between(1 << 20, 128 << 20)),
     ("controlled.shutdown.enable", OneOf(&["true"])),
-    // Of clients.
+    // Client settings.
     ("bootstrap", Never),
     ("client.id", Never),
     ("client.rack", Never),
@@ -132,12 +130,13 @@ const SENSE: &[(&str, Sense)] = &[
     ("auto.offset.reset", OneOf(&["earliest"])),
 ];
 
-/// What every consumer says: the protocols are as likely as each other.
+/// Settings that every consumer gets. Both group protocols are equally likely.
 const OF_GROUPS: &[(&str, &[&str])] = &[("group.protocol", &["classic", "consumer"])];
 
-/// What groups and transactions go by: a few settings with many consequences, so they come more often than others.
+/// Prefixes of the settings for groups and transactions. They are few but consequential, so they are drawn
+/// more often.
 const COORDINATED: &[&str] = &["transaction.", "group.", "offsets."];
-/// So many of them stand beside all settings.
+/// The number of extra entries that these settings get in the pool.
 const OFTEN: usize = 60;
 
 impl Known {
@@ -173,7 +172,7 @@ impl Known {
         }
     }
 
-    /// A value, if one can be drawn; `pace` divides times.
+    /// Returns a random value, if the setting can be generated. Times are divided by `speedup`.
     fn value(&self, dice: &mut Dice, pace: i64) -> Option<Value> {
         let by_length = |(beginning, _): &&(&str, Sense)| beginning.len();
         let sense =
@@ -186,7 +185,7 @@ impl Known {
             }
             None if !self.words.is_empty() => Some(json!(dice.pick(&self.words))),
             None => {
-                // What is without a bound, or switched off, stays so.
+                // Settings that are unlimited or disabled by default stay so.
                 let default = self.default.filter(|n| (1..i64::from(i32::MAX)).contains(n))?;
                 let default = if self.is_time() { (default / pace).max(1) } else { default };
                 let drawn = dice.scale((default / 8).max(1), default.saturating_mul(2));
@@ -199,7 +198,7 @@ impl Known {
         self.name.ends_with(".ms")
     }
 
-    /// Whether it is one of the times by which a cluster lives: they belong together.
+    /// Returns true for the timeouts and intervals that depend on each other and must be scaled together.
     fn beats(&self) -> bool {
         let never = SENSE.iter().any(|(name, sense)| self.name.starts_with(name) && matches!(sense, Never));
         self.is_time() && !never && self.default.is_some_and(|ms| (200..=60_000).contains(&ms))
@@ -216,7 +215,7 @@ fn all(whose: Whose) -> Vec<Known> {
     }
 }
 
-/// So many settings of somebody, each with a value. Times are `pace` times as short as Kafka's.
+/// Returns up to `count` random settings of a scope. Times are Kafka's divided by `speedup`.
 pub fn some(dice: &mut Dice, whose: Whose, count: usize, pace: i64) -> Map<String, Value> {
     let (mut drawn, mut known) = (Map::new(), all(whose));
     let coordinated = |known: &&Known| COORDINATED.iter().any(|name| known.name.starts_with(name));
@@ -226,7 +225,7 @@ pub fn some(dice: &mut Dice, whose: Whose, count: usize, pace: i64) -> Map<Strin
         if drawn.len() >= count {
             break;
         }
-        // Times that belong together keep to the pace of all.
+        // Interdependent timeouts are only scaled together.
         if known.beats() && whose == Whose::Node {
             continue;
         }
@@ -242,14 +241,14 @@ pub fn some(dice: &mut Dice, whose: Whose, count: usize, pace: i64) -> Map<Strin
     drawn
 }
 
-/// The times by which somebody lives, all so many times as short as Kafka's.
+/// Returns the interdependent timeouts of a scope, each at Kafka's default divided by `speedup`.
 pub fn beat(whose: Whose, pace: i64) -> Map<String, Value> {
     let known = all(whose).into_iter().filter(Known::beats);
-    let value = |known: &Known| (known.default.expect("it is a time") / pace).max(known.bounds.0).max(1);
+    let value = |known: &Known| (known.default.expect("a scaled timeout has a numeric default") / pace).max(known.bounds.0).max(1);
     known.map(|known| (known.name.to_owned(), json!(value(&known)))).collect()
 }
 
-/// A setting that `kafka-configs` may change while everything runs, as `name=value`.
+/// Returns the name and value of a setting that `kafka-configs` can change at run time.
 pub fn dynamic(dice: &mut Dice, topic: bool) -> Option<(String, String)> {
     let keys: Vec<&ConfigKey> = match topic {
         true => TOPIC_KEYS.iter().collect(),
@@ -259,7 +258,7 @@ pub fn dynamic(dice: &mut Dice, topic: bool) -> Option<(String, String)> {
     let known = Known::of_key(key);
     let value = known.value(dice, 1)?;
     let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-    // A comma ends a setting.
+    // A comma separates settings, so a list needs brackets.
     let value = if value.contains(',') { format!("[{value}]") } else { value };
     Some((known.name.to_owned(), value))
 }

@@ -1,7 +1,7 @@
-//! Takes out of a drawn file what a run would refuse, until nothing is left to refuse.
+//! Removes the parts of a generated scenario that validation rejects, until it is valid.
 //!
-//! Rules about how words go together stand where files are read, and only there: a drawn file is read like any other, and
-//! whatever its refusal points at is taken away.
+//! The rules for combining keys exist only in the scenario parser. A generated file is parsed like any other,
+//! and the part that an error points at is removed.
 
 use serde_json::Value;
 
@@ -9,10 +9,10 @@ use crate::scenario::tree::{self, Kind, Tree};
 use crate::scenario::{self, LoadError, Scenario};
 use crate::shrink::write;
 
-/// More is never taken out of one file.
+/// Maximum number of parts removed from one file.
 const MOST: usize = 200;
 
-/// What is left of a file, and the scenario that it is; `None` if nothing is.
+/// Returns the pruned document and its scenario; `None` if it cannot be made valid.
 pub fn settled(mut document: Value) -> Option<(Value, Scenario)> {
     for _ in 0..MOST {
         let text = write::text(&document);
@@ -20,7 +20,7 @@ pub fn settled(mut document: Value) -> Option<(Value, Scenario)> {
         match sheet.and_then(|sheet| sheet.variant(None)) {
             Ok(scenario) => return Some((document, scenario)),
             Err(LoadError::Refused { problem, .. }) => {
-                let root = tree::parse(&text).expect("it was written as JSON");
+                let root = tree::parse(&text).expect("the text was serialized from a JSON value");
                 if !take_out(&mut document, &root, problem.span.start) {
                     return None;
                 }
@@ -31,7 +31,7 @@ pub fn settled(mut document: Value) -> Option<(Value, Scenario)> {
     None
 }
 
-/// Takes away the smallest part around a place of the text; whether there is one.
+/// Removes the innermost element that contains the byte offset `at`. Returns false if there is none.
 fn take_out(value: &mut Value, tree: &Tree, at: usize) -> bool {
     match (value, &tree.kind) {
         (Value::Object(map), Kind::Map(entries)) => {

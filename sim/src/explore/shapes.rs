@@ -1,8 +1,8 @@
-//! Draws what may stand in a place of a scenario file from the tables by which files are checked.
+//! Generates random values for the keys of a scenario file from its schema.
 //!
-//! A key's shape says enough for most: a word out of its words, a number within its bounds, an object with some of its
-//! keys. So a key that the format gets is drawn from then on. Names mean something else in each place: [`Words`] knows
-//! them, and what is out of proportion there.
+//! For most keys the schema is enough: one of the allowed strings, a number within its bounds, or an object
+//! with some of its keys. New keys of the format are thus covered automatically. Names and sensible ranges
+//! depend on the context, and come from a [`ValueSource`].
 
 use serde_json::{Map, Value, json};
 
@@ -10,25 +10,25 @@ use super::dice::Dice;
 use crate::scenario::format::SCENARIO;
 use crate::scenario::shape::{Field, Object, ObjectId, Shape};
 
-/// What is drawn for a key of an object.
+/// The decision for one key of an object.
 pub enum Word {
-    /// This.
+    /// Use this value.
     Is(Value),
-    /// Nothing: it stays away.
+    /// Omit the key.
     Away,
-    /// Whatever its shape allows.
+    /// Generate any value that the schema allows.
     Any,
 }
 
-/// Knows what names and numbers mean.
+/// Supplies the values that depend on the context, such as names.
 pub trait Words {
-    /// What may stand there; `so_far` are the object's keys before it.
+    /// Decides on a key of an object. `earlier_keys` are the object's keys generated so far.
     fn word(&mut self, object: ObjectId, key: &str, so_far: &Map<String, Value>) -> Word;
-    /// Where chance comes from.
     fn dice(&mut self) -> &mut Dice;
 }
 
-/// An object with the keys that it needs and some of the others; `None` if something that it needs cannot be drawn.
+/// Generates an object with its required keys and some optional ones. Returns `None` if a required key cannot
+/// be generated.
 pub fn object(words: &mut dyn Words, object: &Object) -> Option<Value> {
     let mut drawn = Map::new();
     for field in object.fields {
@@ -47,7 +47,7 @@ pub fn object(words: &mut dyn Words, object: &Object) -> Option<Value> {
     Some(Value::Object(drawn))
 }
 
-/// A value for a key.
+/// Generates a value for a field.
 pub fn value(words: &mut dyn Words, field: &Field) -> Option<Value> {
     of(words, &field.shape)
 }
@@ -76,23 +76,23 @@ fn of(words: &mut dyn Words, shape: &Shape) -> Option<Value> {
             let order = dice.shuffled(&order);
             order.into_iter().find_map(|one| of(words, &shapes[one]))
         }
-        // Nothing says what would mean something there.
+        // The schema does not say which values would be meaningful.
         Shape::Text | Shape::Scalar | Shape::Json | Shape::Map(_) => None,
     }
 }
 
-/// A duration between so many milliseconds.
+/// Generates a duration from `low` to `high` milliseconds.
 pub fn duration(dice: &mut Dice, low: i64, high: i64) -> String {
     format!("{}ms", dice.scale(low, high))
 }
 
-/// A range of durations between so many milliseconds.
+/// Generates a range of durations within `low` to `high` milliseconds.
 pub fn durations(dice: &mut Dice, low: i64, high: i64) -> String {
     let (one, two) = (dice.scale(low, high), dice.scale(low, high));
     format!("{}ms..{}ms", one.min(two), one.max(two))
 }
 
-/// The object behind a key of an object's table, whatever it is a list, a map or a choice of.
+/// Returns the object schema inside a schema, looking through lists, maps and alternatives.
 pub fn inside(shape: &'static Shape) -> Option<&'static Object> {
     match shape {
         Shape::Object(object) => Some(object),
@@ -102,16 +102,16 @@ pub fn inside(shape: &'static Shape) -> Option<&'static Object> {
     }
 }
 
-/// The table of what stands behind a key that the format has.
+/// Returns the object schema of a key. Panics if the format has no such key.
 pub fn table(of: &'static Object, key: &str) -> &'static Object {
     let field = of.fields.iter().find(|field| field.name == key);
     field.and_then(|field| inside(&field.shape)).unwrap_or_else(|| panic!("{} has no object {key}", of.name))
 }
 
-/// The table of a whole file.
+/// Returns the schema of a whole scenario file.
 pub fn scenario() -> &'static Object {
     match SCENARIO {
         Shape::Object(object) => object,
-        _ => unreachable!("a scenario is an object"),
+        _ => unreachable!("the schema of a scenario is an object"),
     }
 }

@@ -1,4 +1,4 @@
-//! How large a drawn cluster is.
+//! Chooses the size of a generated cluster.
 //!
 //! Most scenarios are small, because small ones run many fault sequences in little time. About one in four has the size of
 //! a production cluster. Code that works in batches or steps has bugs that only show beyond the first batch, so sizes
@@ -28,13 +28,13 @@ const LIMITS: [(usize, i64); 7] = [
 const LOW_LIMITS: [i64; 3] = [100, 200, LARGE];
 /// A broker with more replicas than this counts as large.
 pub const LARGE: i64 = 256;
-/// Of a hundred scenarios, so many have a large broker, and so many more have a size near one of [`LOW_LIMITS`].
+/// The percentages of scenarios with a large broker, and with a size near one of [`LOW_LIMITS`].
 const PERCENT_LARGE: usize = 23;
 const PERCENT_MEDIUM: usize = 5;
-/// Each coordinator's topic adds so many replicas to a broker of a cluster of three, by default.
+/// The replicas that each coordinator's topic adds to a broker of a three-node cluster, by default.
 const INTERNAL: i64 = 50;
 
-/// What is added to the few small topics and groups that every scenario has.
+/// The additions to the few small topics and groups that every scenario has.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Size {
     /// The average number of replicas on a broker, without internal topics; 0 in a small scenario.
@@ -52,7 +52,7 @@ impl Size {
         setting != "message.max.bytes" || self.replicas_per_broker == 0
     }
 
-    /// Draws the size of a cluster of so many brokers.
+    /// Draws the size for a cluster with this number of brokers.
     pub fn draw(dice: &mut Dice, brokers: i64) -> Size {
         let replicas_per_broker = match dice.below(100) {
             class if class < PERCENT_LARGE => large(dice, brokers),

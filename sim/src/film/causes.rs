@@ -1,8 +1,9 @@
-//! Why something happened: each fact leads back to the one that brought it about.
+//! Links each fact of a film to the fact that caused it.
 //!
-//! The rules below follow Kafka's own chain: a process is killed, its heartbeats stay away, its session expires, it is
-//! fenced, another replica leads, the ISR shrinks, and what waited is acknowledged. Where the rules know no single cause,
-//! a fact has none. Which frame made a process do something is beside it, in [`Fact::frame`].
+//! The rules follow Kafka's own causal chain: a process is killed, its heartbeats stop, its session expires,
+//! it is fenced, another replica becomes leader, the ISR shrinks, and pending writes are acknowledged. A fact
+//! has no cause if the rules find no single one. The frame that triggered a fact is recorded separately, in
+//! [`Fact::frame`].
 
 use std::sync::Arc;
 
@@ -14,16 +15,16 @@ use super::Film;
 use super::fact::{Fact, Told};
 use crate::world::{ProcEvent, SimTime};
 
-/// Of what the latest fact is remembered.
+/// A category whose latest fact is remembered.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Key {
     Step,
     /// A step that breaks links, names or disks.
     Fault,
-    /// A step that mends them.
+    /// A step that repairs them.
     Healed,
     Process(u32),
-    /// A process fell silent.
+    /// A process stopped responding.
     Silent(u32),
     Disk(u32),
     Registered(i32),
@@ -36,14 +37,14 @@ enum Key {
     Elected,
     Members(Arc<str>),
     Group(Arc<str>),
-    /// What any group did last.
+    /// The last change of any group.
     Groups,
     Transaction(Arc<str>),
-    /// A transaction is aborted.
+    /// The last abort of any transaction.
     Aborted,
 }
 
-/// What is known at some fact of all before it.
+/// The state of one pass over the facts.
 struct Causes<'a> {
     film: &'a Film,
     nodes: &'a SortedMap<i32, u32>,
@@ -51,7 +52,7 @@ struct Causes<'a> {
 }
 
 impl Film {
-    /// Finds the cause of each fact. `nodes` has the process of each node.
+    /// Finds the cause of each fact. `nodes` maps node ids to processes.
     pub(super) fn find_causes(&mut self, nodes: &SortedMap<i32, u32>) {
         let mut causes = Causes { film: self, nodes, latest: SortedMap::new() };
         let mut found = Vec::with_capacity(self.facts.len());
@@ -74,14 +75,15 @@ impl Causes<'_> {
         self.last(a).max(self.last(b))
     }
 
-    /// The controller commits several things at one instant, and nodes tell them in any order.
+    /// Finds a matching fact at the same instant, or else the latest one for `key`. The controller commits
+    /// several changes at once, and their events come in any order.
     fn beside(&self, at: usize, key: Key, is: impl Fn(&Told) -> bool) -> Option<usize> {
         let now = self.film.facts[at].at;
         let next = self.film.facts[at..].iter().take_while(|fact| fact.at == now);
         next.enumerate().find(|(_, fact)| is(&fact.told)).map(|(i, _)| at + i).or_else(|| self.last(key))
     }
 
-    /// The step that does this, if it is being played.
+    /// Returns the step that is executing at this fact, if it has one of these verbs.
     fn step(&self, at: usize, verb: VerbKind) -> Option<usize> {
         self.last(Key::Step).filter(|step| {
             let step = &self.film.facts[*step];
@@ -89,11 +91,12 @@ impl Causes<'_> {
         })
     }
 
-    /// Why nothing is heard of a node: it fell silent, or a step broke the way to it.
+    /// Returns the reason why a node is unreachable: its process stopped responding, or a step broke the
+    /// network.
     fn silence(&self, broker: i32) -> Option<usize> {
         let proc = self.nodes.get(&broker)?;
         let silent = self.last(Key::Silent(*proc)).filter(|silent| {
-            // Who has come back since is silent for another reason.
+            // If the process has come back since, it is unreachable for another reason.
             self.last(Key::Process(*proc)).is_none_or(|last| last <= *silent)
         });
         silent.or_else(|| self.last(Key::Fault))
@@ -200,14 +203,14 @@ impl Causes<'_> {
         }
     }
 
-    /// The quorum elects when its leader falls silent.
+    /// The quorum holds an election when its leader stops responding.
     fn of_election(&self) -> Option<usize> {
         let leader = self.film.facts[self.last(Key::Elected)?].proc?;
         self.last(Key::Silent(leader)).max(self.last(Key::Fault))
     }
 
-    /// What waited is acknowledged when its partition has changed: another leader, or a smaller ISR. Else a node came back,
-    /// or a step has healed what was broken.
+    /// A delayed write is acknowledged because its partition got a new leader or a smaller ISR, or else
+    /// because a node came back or a step healed a fault.
     fn of_acknowledgement(&self, partition: Option<u32>, since: SimTime) -> Option<usize> {
         let changed = partition.and_then(|partition| self.last(Key::Partition(partition)));
         let back = self.nodes.values().filter_map(|node| self.last(Key::Process(*node))).max();
@@ -215,12 +218,13 @@ impl Causes<'_> {
         changed.filter(within).or(back.max(self.last(Key::Healed)).filter(within))
     }
 
-    /// Whom clients miss: the node that fell silent last, of those that are silent still.
+    /// Returns the cause of a client's warning: the latest failure among the nodes that are still
+    /// unreachable.
     fn missed(&self) -> Option<usize> {
         self.nodes.keys().filter_map(|node| self.silence(*node)).max()
     }
 
-    /// Whether a fact says how a partition was made.
+    /// Returns true if a fact is the creation of a partition.
     fn is_new(&self, at: usize) -> bool {
         matches!(self.film.facts[at].told, Told::Partition { before: None, .. })
     }
@@ -235,7 +239,7 @@ impl Causes<'_> {
             }
             Told::Group { group, .. } => self.later(Key::Members(group.clone()), Key::Group(group.clone())),
             Told::Assigned { group, .. } => self.last(Key::Group(group.clone())),
-            // A program that dies or begins anew ends what was open.
+            // A client that exits or restarts ends its open transaction.
             Told::Transaction { id, .. } => {
                 let program = self.process(id).and_then(|proc| self.last(Key::Process(proc)));
                 program.max(self.last(Key::Transaction(id.clone())))

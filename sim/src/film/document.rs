@@ -9,21 +9,20 @@ use super::{Fate, Film, Message};
 use crate::scenario::{Client, ClientKind, Scenario};
 use crate::world::SimTime;
 
-/// Raised when a reader of earlier films would misread a new one.
+/// The format version. Incremented when a reader of earlier films would misread a new one.
 pub const FORMAT: u64 = 1;
 
-/// What a film says of its run besides what was recorded.
+/// The information about a run that a film contains besides the recording.
 #[derive(Clone, Copy, Debug)]
 pub struct About<'a> {
-    /// The program that made it, with its version.
+    /// The name and version of the program that made the film.
     pub program: &'a str,
     /// The scenario, as it was run.
     pub scenario: &'a Scenario,
-    /// The text of its file.
+    /// The text of the scenario file.
     pub text: &'a str,
-    /// The overrides with which it was run.
+    /// The `--set` overrides of the run.
     pub set: &'a [String],
-    /// What is told of the run.
     pub report: &'a RunReport,
 }
 
@@ -58,7 +57,7 @@ impl Film {
         out
     }
 
-    /// Microseconds since step 0, which began at 0.
+    /// Converts a time to microseconds since the start of step 0.
     fn micros(&self, at: SimTime) -> i64 {
         (at.since(self.origin).0 / 1_000) as i64
     }
@@ -69,7 +68,7 @@ impl Film {
         table
     }
 
-    /// All but the tables.
+    /// Returns all fields of the document except the tables.
     fn head<'a>(&'a self, about: &About<'a>) -> format::Head<'a> {
         let About { program, scenario, text, set, report } = *about;
         let partitions = self.partitions.iter().enumerate().map(|(index, partition)| format::Partition {
@@ -110,7 +109,7 @@ impl Film {
         }
     }
 
-    /// The replicas of a partition when it was first heard of.
+    /// Returns the replicas of a partition in its first recorded state.
     fn replicas(&self, place: u32) -> Vec<i32> {
         let first = self.facts.iter().find_map(|fact| match &fact.told {
             super::fact::Told::Partition { partition, state, .. } if *partition == place => Some(state),
@@ -119,7 +118,7 @@ impl Film {
         first.map_or_else(Vec::new, |state| state.replicas.clone())
     }
 
-    /// The names of the requests that were sent, by their keys.
+    /// Returns the names of the APIs that were used, by API key.
     fn apis(&self) -> format::Apis {
         let mut keys: Vec<i16> = self.frames.iter().map(|frame| frame.api).collect();
         keys.sort_unstable();

@@ -1,4 +1,5 @@
-//! What happened, one thing after the other: leaders, in-sync sets, processes, groups, steps, notes, findings.
+//! The discrete events of a film: changes of leaders, ISRs, processes and groups, and steps, notes and
+//! findings.
 
 use std::sync::Arc;
 
@@ -9,20 +10,18 @@ use reports::VerbKind;
 use super::format::{FactFields, Member};
 use crate::world::{ProcEvent, SimTime};
 
-/// Something that happened.
+/// An event in a film.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Fact {
-    /// When.
     pub at: SimTime,
-    /// The process that told it, or to which it happened.
+    /// The process that emitted the event, or that it affected.
     pub proc: Option<u32>,
-    /// The frame that this process had handled.
+    /// The frame that this process was handling.
     pub frame: Option<u32>,
-    /// Its line of the timeline, if it has one.
+    /// Index of the corresponding timeline line, if there is one.
     pub line: Option<usize>,
-    /// The fact that brought it about, if that is known.
+    /// Index of the fact that caused this one, if known.
     pub cause: Option<usize>,
-    /// What.
     pub told: Told,
 }
 
@@ -31,7 +30,8 @@ impl Fact {
         Fact { at, proc, frame: None, line: None, cause: None, told }
     }
 
-    /// If a fact says how something stands until the next one of its kind: of what it speaks.
+    /// For a fact that describes state, returns a key for that state. A later fact with the same key
+    /// supersedes it.
     pub(super) fn stands(&self) -> Option<(&'static str, i64, i64, String)> {
         let proc = self.proc.map_or(-1, i64::from);
         let (kind, first, second) = match &self.told {
@@ -53,23 +53,23 @@ impl Fact {
     }
 }
 
-/// What happened. Partitions are places in the film's list.
+/// The payload of a fact. Partitions are indexes into the film's list.
 #[derive(Clone, Debug, PartialEq)]
 #[allow(missing_docs, reason = "docs/film.md describes the fields")]
 pub enum Told {
-    /// A step of the scenario began.
+    /// A step of the scenario started.
     Step { verb: VerbKind },
-    /// A note for the class.
+    /// A note in the scenario.
     Note,
     /// A heading.
     Section,
     /// A line that a command printed.
     Output,
-    /// A checker found something; counted from 0.
+    /// A checker reported a finding. Findings are numbered from 0.
     Violation { number: usize },
-    /// A line of the timeline that needs no fields. `event` is what `expect` calls it, if it has a name.
+    /// A timeline line without further fields. `event` is the name that `expect` uses for it, or empty.
     Line { event: &'static str },
-    /// To a process.
+    /// An event of a process.
     Process(ProcEvent),
     /// A disk failed or healed.
     Disk,
@@ -77,15 +77,15 @@ pub enum Told {
     Clock,
     /// The controller committed a state of a partition.
     Partition { partition: u32, before: Option<PartitionState>, state: PartitionState, reason: ChangeReason },
-    /// A broker leads a partition from now on.
+    /// A broker became the leader of a partition.
     Leads { partition: u32, epoch: i32, offset: i64 },
-    /// A broker follows a partition's leader from now on.
+    /// A broker became a follower of a partition.
     Follows { partition: u32, epoch: i32, leader: i32 },
-    /// A replica cut its log.
+    /// A replica truncated its log.
     Truncated { partition: u32, from: i64, to: i64, watermark: i64 },
-    /// A topic was made, or deleted.
+    /// A topic was created or deleted.
     Topic { topic: Arc<str>, exists: bool },
-    /// A dynamic setting of a topic or a broker; without a value, the one that was there is gone.
+    /// A dynamic setting of a topic or a broker changed. A value of `None` means that it was deleted.
     Setting { resource: String, name: String, value: Option<String> },
     /// A broker was fenced.
     Fenced { broker: i32, reason: FenceReason },
@@ -95,30 +95,31 @@ pub enum Told {
     Registered { broker: i32, clean: bool },
     /// A broker's controlled shutdown was accepted.
     Leaving { broker: i32 },
-    /// A node is the active controller, or no longer.
+    /// A node became the active controller, or resigned.
     Controller { active: bool, epoch: i32 },
-    /// A node leads the quorum.
+    /// A node became the leader of the quorum.
     Elected { epoch: i32, votes: Vec<i32> },
     /// A group changed its state.
     Group { group: Arc<str>, state: &'static str, generation: i32 },
-    /// Somebody joined a group.
+    /// A member joined a group.
     Joined { group: Arc<str>, client: Arc<str> },
-    /// Somebody left a group, or was removed.
+    /// A member left a group, or was removed.
     Left { group: Arc<str>, member: Arc<str>, why: Arc<str> },
-    /// What the members of a group own.
+    /// The coordinator's assignment for a group.
     Assigned { group: Arc<str>, generation: i32, members: Vec<(Arc<str>, Vec<u32>)> },
-    /// What a consumer owns from now on, as it knows itself.
+    /// The partitions that a consumer now believes it owns.
     Owns { partitions: Vec<u32>, lost: bool },
     /// A consumer's position was set.
     Position { partition: u32, from: i64, to: i64 },
     /// A transactional id changed its state.
     Transaction { id: Arc<str>, state: &'static str },
-    /// Messages were answered after nothing was for a second or more.
+    /// Messages were acknowledged after a stall of a second or more.
     Acknowledged { partition: Option<u32>, count: u64, since: SimTime },
 }
 
 impl Told {
-    /// What a node tells, if it is more than a line of text. `place` knows the places of partitions.
+    /// Converts a node's event, if it needs more than a timeline line. `index_of` returns the index of a
+    /// partition.
     pub(super) fn of_node(
         event: &Event,
         mut place: impl FnMut(&TopicPartition) -> Option<u32>,
@@ -142,7 +143,7 @@ impl Told {
                 to: *to,
                 watermark: *high_watermark,
             },
-            // Those of the coordinators are Kafka's own affair.
+            // Internal topics are not shown.
             Event::TopicCreated { topic, .. } if !topic.starts_with("__") => {
                 Told::Topic { topic: topic.clone(), exists: true }
             }
@@ -241,7 +242,7 @@ impl Told {
     }
 }
 
-/// What happened to a process, and what it does from now on.
+/// Returns the name of a process event and the resulting state, as JSON.
 fn process(event: &ProcEvent) -> FactFields<'static> {
     let (event, state) = match event {
         ProcEvent::Started { .. } => ("started", "starting"),

@@ -1,4 +1,5 @@
-//! The keys of messages. A producer numbers them in turn, so they need not be recorded; a copy has that of its original.
+//! Derives the keys of messages. A producer cycles through its keys, so they need not be recorded; a copy has
+//! the key of its original.
 
 use std::collections::BTreeMap;
 
@@ -7,11 +8,11 @@ use client::MessageId;
 use super::Film;
 use crate::scenario::Scenario;
 
-/// How to find the key of any message of a film.
+/// Computes the key of any message of a film.
 pub(super) struct Keys<'a> {
-    /// How many keys each producer has; 0: none.
+    /// The number of keys of each producer; 0 if it uses none.
     producers: Vec<u64>,
-    /// By process: its place among the producers.
+    /// The producer index of each process.
     places: BTreeMap<u32, usize>,
     copies: &'a BTreeMap<(u32, u64), MessageId>,
 }
@@ -30,9 +31,9 @@ impl Film {
 }
 
 impl Keys<'_> {
-    /// `3` for the key `k3`; -1 if the message has none, or nobody knows.
+    /// Returns `3` for the key `k3`; -1 if the message has no key or it is unknown.
     pub fn of(&self, proc: u32, number: u64) -> i64 {
-        let copied = || self.copies.get(&(proc, number)).map(|of| (of.client as usize, u64::from(of.number)));
+        let copied = || self.copies.get(&(proc, number)).map(|id| (id.client as usize, u64::from(id.number)));
         let original = self.places.get(&proc).map(|place| (*place, number)).or_else(copied);
         let keys = original.and_then(|(place, number)| Some((number, *self.producers.get(place)?)));
         keys.filter(|(_, keys)| *keys > 0).map_or(-1, |(number, keys)| (number % keys) as i64)

@@ -1,4 +1,4 @@
-//! What became of each message, as its producer and the readers tell it.
+//! Records the outcome of each message, from the events of its producer and of the readers.
 
 use std::collections::BTreeMap;
 
@@ -7,49 +7,48 @@ use client::{ClientEvent, Made};
 
 use super::Reel;
 
-/// What became of a message.
+/// The outcome of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 #[repr(u8)]
 pub enum Fate {
-    /// Nobody has told its producer.
+    /// The producer has no result yet.
     #[default]
     Open,
-    /// It was acknowledged.
+    /// The message was acknowledged.
     Acknowledged,
-    /// It was given up, and is certainly in no log.
+    /// The send failed, and the message is definitely in no log.
     Failed,
-    /// It was given up, and may be in a log.
+    /// The send failed, but the message may be in a log.
     Indefinite,
-    /// It was acknowledged, and the final read did not find it.
+    /// The message was acknowledged, but the final read did not find it.
     Lost,
-    /// Its transaction was committed.
+    /// The message's transaction was committed.
     Committed,
-    /// Its transaction was aborted.
+    /// The message's transaction was aborted.
     Aborted,
 }
 
 impl Fate {
-    /// The words of the film, in the order of the numbers.
+    /// The names in the JSON document, indexed by discriminant.
     pub const WORDS: [&str; 7] =
         ["open", "acknowledged", "failed", "indefinite", "lost", "committed", "aborted"];
 }
 
-/// A message. Times are in nanoseconds of the world.
+/// A produced message. Times are in nanoseconds of virtual time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct Message {
-    /// When it was handed to its producer.
+    /// The time at which the message was passed to its producer.
     pub made: u64,
-    /// When its producer was told what became of it.
+    /// The time at which the producer got the result.
     pub answered: Option<u64>,
-    /// Its partition, once one was chosen.
+    /// The partition, once one was chosen.
     pub partition: Option<u32>,
-    /// Its offset, if somebody told it.
+    /// The offset, if an acknowledgement or a read has revealed it.
     pub offset: Option<i64>,
-    /// What became of it.
     pub fate: Fate,
 }
 
-/// More messages than this of one producer are no scenario's.
+/// Maximum number of messages recorded for one producer. No scenario produces more.
 const MOST: u64 = 1 << 28;
 
 /// The messages of all producers.
@@ -79,7 +78,7 @@ impl Messages {
 }
 
 impl Reel {
-    /// Hears what a producer says of its messages.
+    /// Handles a producer's event about its messages.
     pub(super) fn producer_event(&mut self, now: u64, proc: u32, event: &ClientEvent) {
         match event {
             ClientEvent::MessagesMade { first, count, .. } => {

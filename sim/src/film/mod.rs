@@ -1,10 +1,11 @@
-//! The film of a run: a recording from which any moment can be shown without the simulator.
+//! The film of a run: a recording from which any moment can be displayed without the simulator.
 //!
-//! - A `Camera` in the observer hears every event of the run, as the checkers do, and every line of the timeline. The
-//!   [`Tape`](crate::world::Tape) of the world has the frames. Both change nothing: the digest is the same with a film.
-//! - A run without a film pays one branch for an event.
-//! - Nothing is sampled. What there is much of (frames, appends, messages, …) is kept in [`table`]s of numbers; the
-//!   rest are [`fact`]s, and [`causes`] says of each what brought it about.
+//! - A `Recorder` in the observer receives every event of the run, as the checkers do, and every timeline
+//!   line. The world's `FrameCapture` holds the frames. Neither affects the run: the digest is the same with
+//!   a film.
+//! - Without a film, the cost is one branch per event.
+//! - Nothing is sampled. High-volume data (frames, appends, messages, …) is kept in numeric [`table`]s.
+//!   Everything else is a [`fact`], and [`causes`] links each fact to its cause.
 //! - [`document`] writes the film as JSON. `docs/film.md` describes the format.
 
 pub mod causes;
@@ -28,11 +29,12 @@ pub(crate) use reel::{Heard, Reel};
 use table::Table;
 use wire::Rope;
 
-/// Records a run, or does not.
+/// Records a run if filming is enabled.
 #[derive(Debug, Default)]
 pub(crate) struct Camera(Option<Box<Reel>>);
 
-/// A copy of a run looks ahead, or judges what would be if it ended now. That is not what happens, and is not filmed.
+/// A run is cloned to look ahead or to evaluate it as if it ended now. The clone is hypothetical, so it is
+/// not filmed.
 impl Clone for Camera {
     fn clone(&self) -> Camera {
         Camera(None)
@@ -40,7 +42,7 @@ impl Clone for Camera {
 }
 
 impl Camera {
-    /// Begins to record; `bytes`: the content of frames as well.
+    /// Starts recording. `bytes` also keeps the contents of frames.
     pub fn start(&mut self, bytes: bool) {
         self.0.get_or_insert_default().keeps_bytes = bytes;
     }
@@ -50,57 +52,58 @@ impl Camera {
         self.0.is_some()
     }
 
-    /// Where to record, if it does.
+    /// Returns the film under construction, if recording is enabled.
     #[inline]
     pub fn reel(&mut self) -> Option<&mut Reel> {
         self.0.as_deref_mut()
     }
 
-    /// What was recorded.
+    /// Stops recording and returns the film under construction.
     pub fn take(&mut self) -> Option<Box<Reel>> {
         self.0.take()
     }
 }
 
-/// What was recorded of a run.
+/// The recording of a run.
 #[derive(Clone, Debug, Default)]
 pub struct Film {
-    /// When step 0 began.
+    /// The start of step 0.
     pub origin: SimTime,
-    /// When the run ended.
+    /// The end of the run.
     pub end: SimTime,
-    /// The names of all processes. Tables and facts name a process by its place here.
+    /// The names of all processes. Tables and facts refer to a process by its index here.
     pub processes: Vec<Arc<str>>,
-    /// All partitions that somebody spoke of, but those of coordinators. Others name a partition by its place here.
+    /// All partitions that appeared in events, except those of internal topics. Tables and facts refer to a
+    /// partition by its index here.
     pub partitions: Vec<TopicPartition>,
-    /// The groups, likewise.
+    /// The names of the groups, which are also referred to by index.
     pub groups: Vec<Arc<str>>,
-    /// What happened, in order.
+    /// In chronological order.
     pub facts: Vec<Fact>,
-    /// The host of each process, by name and address.
+    /// The host name and address of each process.
     pub hosts: Vec<(Arc<str>, String)>,
     /// Every frame, in the order in which they were sent.
     pub frames: Vec<Flight>,
     /// The bytes of each frame, prefix included, if they were kept.
     pub contents: Vec<Rope>,
-    /// Records that came into a log: when, process, partition, first and last offset, leader epoch.
+    /// Appends to logs: time, process, partition, first and last offset, leader epoch.
     pub appends: Table<6>,
-    /// Logs that end elsewhere since they were cut, or opened: when, process, partition, log end offset.
+    /// Log end offsets after a log was truncated or opened: time, process, partition, offset.
     pub ends: Table<4>,
-    /// Logs that begin elsewhere: when, process, partition, log start offset.
+    /// Changes of log start offsets: time, process, partition, offset.
     pub starts: Table<4>,
-    /// High watermarks that moved: when, process, partition, offset.
+    /// Changes of high watermarks: time, process, partition, offset.
     pub watermarks: Table<4>,
-    /// What consumers were given: when, process, partition, first and last offset.
+    /// Records that consumers received: time, process, partition, first and last offset.
     pub reads: Table<5>,
-    /// What groups committed: when, group, partition, offset.
+    /// Offset commits: time, group, partition, offset.
     pub commits: Table<4>,
-    /// The ends of transactions in logs: when, process, partition, offset, and 1 for a commit.
+    /// Transaction markers: time, process, partition, offset, and 1 for a commit.
     pub markers: Table<5>,
-    /// What the checkers' findings are about, in their order: the place of a partition.
+    /// The partition index of each finding, in the order of the findings.
     pub subjects: Vec<Option<u32>>,
-    /// The messages of each process that produces, by their numbers.
+    /// The messages of each producing process, indexed by message number.
     pub messages: BTreeMap<u32, Vec<Message>>,
-    /// Of what the messages of programs that copy are copies, by process and number.
+    /// The original of each message that a transactional client copied, by process and message number.
     pub copies: BTreeMap<(u32, u64), MessageId>,
 }

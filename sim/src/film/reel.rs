@@ -1,4 +1,4 @@
-//! What a camera keeps while a run goes on.
+//! Builds a film from the events of a run in progress.
 
 use std::sync::Arc;
 
@@ -14,47 +14,46 @@ use crate::checkers::Subject;
 use crate::checkers::history::Message as Known;
 use crate::world::{Happened, What, World};
 
-/// Something that happened, and to whom.
+/// An event with the identity of its process.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Heard<'a> {
-    /// What.
     pub happened: &'a Happened,
-    /// In which process.
     pub proc: u32,
-    /// A node's id.
+    /// The node id, if the process is a node.
     pub node: Option<i32>,
-    /// A producer's place among the producers.
+    /// The producer index, if the process is a producer.
     pub producer: Option<u32>,
-    /// Whether it is the reader at the end, which belongs to the checkers.
+    /// True for the final reader, which belongs to the checkers.
     pub reader: bool,
 }
 
-/// What a camera has recorded.
+/// A film under construction.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Reel {
-    /// Whether the content of frames is kept.
+    /// True if the contents of frames are kept.
     pub keeps_bytes: bool,
     pub(super) film: Film,
     pub(super) messages: Messages,
     places: SortedMap<TopicPartition, u32>,
-    /// By node id: its process.
+    /// The process of each node id.
     pub(super) nodes: SortedMap<i32, u32>,
-    /// By place among the producers: its process.
+    /// The process of each producer index.
     producers: SortedMap<u32, u32>,
-    /// What consumers' processes own.
+    /// The partitions that each consumer process owns.
     owned: SortedMap<u32, SortedSet<u32>>,
-    /// Who speaks now, the frame that it had handled, and the name of its event.
+    /// The process, frame and name of the current event.
     speaks: (Option<u32>, Option<u32>, &'static str),
-    /// Who handed messages to a producer last, and the number of the first that it has not named yet.
+    /// The process that last created messages, and the number of its first message whose original is not
+    /// known yet.
     copies: (u32, u64),
     /// The fact to which the next line of the timeline belongs.
     open: Option<usize>,
-    /// The verb of the step that is told next.
+    /// The verb of the next step in the timeline.
     verb: Option<VerbKind>,
 }
 
 impl Reel {
-    /// Keeps what is to be kept of something that happened.
+    /// Records the relevant parts of an event.
     pub fn hear(&mut self, heard: Heard<'_>) {
         let Heard { happened, proc, node, producer, reader } = heard;
         let at = happened.at;
@@ -89,7 +88,7 @@ impl Reel {
         }
     }
 
-    /// The place of a partition; those of coordinators have none.
+    /// Returns the index of a partition, and adds it if it is new. Partitions of internal topics have none.
     pub(super) fn place(&mut self, partition: &TopicPartition) -> Option<u32> {
         if let Some(place) = self.places.get(partition) {
             return Some(*place);
@@ -112,7 +111,7 @@ impl Reel {
         }) as i64
     }
 
-    /// What happens to logs all the time. Whether it was that.
+    /// Records the high-volume events of logs in the tables. Returns true if the event needs no fact.
     fn log_event(&mut self, at: i64, proc: i64, event: &Event) -> bool {
         let Some(partition) = event.replica() else {
             let Event::OffsetsCommitted { group, offsets } = event else { return false };
@@ -184,7 +183,8 @@ impl Reel {
         Told::Owns { partitions: self.owned.get(&proc).into_iter().flatten().copied().collect(), lost }
     }
 
-    /// A poll returned records: a row for each stretch without a gap. What they say of messages may be news.
+    /// Records a poll, with one row for each run of consecutive offsets. The records may also reveal the
+    /// offsets of messages.
     fn polled(&mut self, now: u64, proc: u32, polled: &Polled, reader: bool) {
         let Some(place) = self.place(&polled.partition) else { return };
         if !reader {
@@ -204,7 +204,8 @@ impl Reel {
         }
     }
 
-    /// A program that copies names what it has read right after it has handed over the copies.
+    /// Links copies to their originals. A transactional client reports the records that it has read right
+    /// after it has sent their copies.
     fn copied(&mut self, proc: u32, polled: &Polled) {
         let (copier, next) = &mut self.copies;
         if *copier == proc && self.messages.0.contains_key(&proc) {
@@ -215,12 +216,12 @@ impl Reel {
         }
     }
 
-    /// A step is told next.
+    /// Sets the verb for the next step in the timeline.
     pub fn step(&mut self, verb: VerbKind) {
         self.verb = Some(verb);
     }
 
-    /// The timeline gets its line number `line`.
+    /// Records the timeline line with the index `line`.
     pub fn line(&mut self, at: crate::world::SimTime, tone: Tone, line: usize) {
         let (proc, frame, event) = self.speaks;
         let told = match tone {
@@ -246,12 +247,12 @@ impl Reel {
         self.film.facts.push(Fact { line: Some(line), ..Fact::new(at, None, Told::Violation { number: 0 }) });
     }
 
-    /// What is told from now on belongs to nobody who spoke before.
+    /// Clears the current event, so that later timeline lines are not attributed to it.
     pub fn silence(&mut self) {
         (self.open, self.speaks) = (None, (None, None, ""));
     }
 
-    /// Step 0 begins. Of what was before, only how things stand is kept.
+    /// Marks the start of step 0. Of the earlier facts, only those that describe the current state are kept.
     pub fn begin(&mut self, origin: crate::world::SimTime) {
         self.film.origin = origin;
         let mut known = SortedSet::new();
@@ -261,8 +262,8 @@ impl Reel {
         self.film.facts.reverse();
     }
 
-    /// The film, when the run has ended. `lost` are the messages that the final read missed, `subjects` what findings are
-    /// about.
+    /// Completes the film at the end of the run. `lost` are the messages that the final read did not find,
+    /// and `subjects` are the subjects of the findings.
     pub fn develop<'a>(
         mut self,
         world: &mut World,
@@ -299,7 +300,7 @@ impl Reel {
 }
 
 impl Film {
-    /// Findings and their lines are in the same order.
+    /// Numbers the violation facts. Findings and their timeline lines are in the same order.
     fn number_violations(&mut self) {
         let mut next = 0..;
         for fact in &mut self.facts {

@@ -1,7 +1,7 @@
-//! Rows of numbers, written by columns and as differences.
+//! Numeric tables, written column by column with delta encoding.
 //!
-//! A column changes little from row to row, so its differences are small and alike, and a general compressor makes little
-//! of them: a film of 65,000 frames is smaller than a photograph.
+//! A column changes little from row to row, so its deltas are small and repetitive and compress well: a film
+//! of 65,000 frames is smaller than a photograph.
 
 /// Rows of `N` numbers.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -14,7 +14,6 @@ impl<const N: usize> Default for Table<N> {
 }
 
 impl<const N: usize> Table<N> {
-    /// Adds a row.
     pub fn push(&mut self, row: [i64; N]) {
         self.0.push(row);
     }
@@ -32,7 +31,7 @@ impl<const N: usize> Table<N> {
     }
 }
 
-/// Writes `"name":[…]`: each number as the difference from the one before it, the first from 0.
+/// Writes `"name":[…]` with each number as the difference from the previous one, starting from 0.
 pub fn column(name: &str, numbers: impl Iterator<Item = i64>, out: &mut String) {
     out.push('"');
     out.push_str(name);

@@ -1,25 +1,25 @@
-//! Producers that waited: nothing was answered for a second or more, though messages were on their way.
+//! Finds producer stalls: periods of a second or more without a response while messages were in flight.
 
 use super::fact::{Fact, Told};
 use super::{Fate, Film, Message};
 use crate::world::SimTime;
 
-/// Shorter pauses are ordinary.
+/// Minimum duration of a stall, in nanoseconds. Shorter pauses are normal.
 const LONG: u64 = 1_000_000_000;
 
-/// A wait that ended with an acknowledgement.
+/// A stall that ended with an acknowledgement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Wait {
     since: u64,
     until: u64,
-    /// How many messages had been made, and were not answered, when it ended.
+    /// The number of outstanding messages at the end of the stall.
     count: u64,
-    /// The partition whose leader was the first to answer.
+    /// The partition whose leader responded first.
     partition: Option<u32>,
 }
 
 impl Film {
-    /// Adds a fact for the end of each wait.
+    /// Adds a fact for the end of each stall.
     pub fn waits(&mut self) {
         for (proc, messages) in &self.messages {
             for wait in waits(messages) {

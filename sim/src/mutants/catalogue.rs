@@ -1,26 +1,27 @@
-//! Which checker must find which mutant, and a run in which it does; and which mutants no checker must find.
+//! Lists the checkers that must catch each mutant, with a run in which they do, and the mutants that no
+//! checker is required to catch.
 
 use crate::checker_names::Checker;
 
-/// What is promised of a mutant.
+/// The expected detection of one mutant.
 #[derive(Clone, Copy, Debug)]
 pub struct Entry {
     /// The mutant's name.
     pub mutant: &'static str,
-    /// One of these checkers finds it.
+    /// At least one of these checkers must catch the mutant.
     pub checkers: &'static [Checker],
-    /// A scenario of `scenarios/explore` and a seed with which one does.
+    /// A scenario of `scenarios/explore` and a seed in which the mutant is caught.
     pub run: (&'static str, u64),
 }
 
 impl Entry {
-    /// Whether what was found in a run is one of its checkers.
+    /// Returns true if `found` names one of the expected checkers.
     pub fn is_caught_by(&self, found: &str) -> bool {
         self.checkers.iter().any(|checker| checker.name() == found)
     }
 }
 
-/// The mutants that exploration finds, each with the first run in which it does.
+/// The mutants that exploration catches, each with the first run that catches it.
 pub const CATALOGUE: &[Entry] = &[
     Entry {
         mutant: "truncate-to-high-watermark",
@@ -183,22 +184,22 @@ pub const CATALOGUE: &[Entry] = &[
     },
 ];
 
-/// The mutants that no checker is held to finding, and why.
+/// The mutants that no checker is required to catch, with the reason.
 pub const UNPROVEN: &[(&str, &str)] = &[
     (
         "end-offset-below-epoch-start",
-        "Who compares the ends that two leaders told sees it, and no client of a scenario does. `scenarios/anomalies` is the place for it (A32).",
+        "Only a client that compares the end offsets of two leaders would notice, and no scenario client does. `scenarios/anomalies` covers it (A32).",
     ),
     (
         "offsets-outlive-topic",
-        "Kafka promises nothing: brokers delete the offsets of a topic that is gone as well as they can. `scenarios/anomalies` is the place for it (A40).",
+        "Kafka gives no guarantee: brokers delete the offsets of a deleted topic on a best-effort basis. `scenarios/anomalies` covers it (A40).",
     ),
     (
         "position-not-validated",
-        "What a consumer misses after an unclean election nobody had promised. `scenarios/anomalies` is the place for it (A04).",
+        "No guarantee covers the records that a consumer misses after an unclean election. `scenarios/anomalies` covers it (A04).",
     ),
     (
         "stale-fetch-accepted",
-        "A fetch also names the epoch of its last record (KIP-595), which the leader compares with its log: that alone keeps replicas right, and what a consumer misses after an unclean election nobody had promised. `scenarios/anomalies` is the place for it (A04).",
+        "A fetch also names the epoch of its last record (KIP-595), which the leader compares with its log: that alone keeps replicas consistent, and no guarantee covers the records that a consumer misses after an unclean election. `scenarios/anomalies` covers it (A04).",
     ),
 ];

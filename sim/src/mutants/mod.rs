@@ -1,7 +1,7 @@
-//! Mutants: the bugs of nodes and clients that a scenario or a command line can switch on, by name.
+//! Mutants: bugs in nodes and clients that a scenario or the command line can enable by name.
 //!
-//! A scenario names them in `cluster.mutants`, `--mutant` adds one from outside. They concern every node and every
-//! client of the run, but not the final reader, whose word the checkers take.
+//! A scenario lists them in `cluster.mutants`, and `--mutant` adds more. They apply to every node and client
+//! of the run except the final reader, which the checkers trust.
 
 #[cfg(feature = "mutants")]
 pub mod catalogue;
@@ -14,20 +14,18 @@ use client::mutant as client_side;
 /// A bug that can be switched on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Mutant {
-    /// Of a node.
     Node(node::Mutant),
-    /// Of a client.
     Client(client_side::Mutant),
 }
 
 impl Mutant {
-    /// All of them: those of nodes, then those of clients.
+    /// Returns all mutants: those of nodes, then those of clients.
     pub fn all() -> impl Iterator<Item = Mutant> {
         let nodes = node::Mutant::ALL.iter().copied().map(Mutant::Node);
         nodes.chain(client_side::Mutant::ALL.iter().copied().map(Mutant::Client))
     }
 
-    /// As a scenario names it.
+    /// Returns the name that scenarios use.
     pub fn name(self) -> &'static str {
         match self {
             Mutant::Node(mutant) => mutant.name(),
@@ -35,7 +33,7 @@ impl Mutant {
         }
     }
 
-    /// What it does wrong.
+    /// Describes the bug.
     pub fn story(self) -> &'static str {
         match self {
             Mutant::Node(mutant) => mutant.story(),
@@ -43,7 +41,7 @@ impl Mutant {
         }
     }
 
-    /// The KIP or issue that tells of it, and the versions of Kafka that had it.
+    /// Returns the KIP or issue that documents the bug, and the affected Kafka versions.
     pub fn origin(self) -> &'static str {
         match self {
             Mutant::Node(mutant) => mutant.origin(),
@@ -51,7 +49,7 @@ impl Mutant {
         }
     }
 
-    /// The mutant of that name, or why it cannot be had.
+    /// Looks up a mutant by name.
     pub fn find(name: &str) -> Result<Mutant, Refused> {
         if cfg!(not(feature = "mutants")) {
             return Err(Refused {
@@ -75,16 +73,15 @@ impl fmt::Display for Mutant {
     }
 }
 
-/// Why a mutant cannot be had, and what to do.
+/// The error for a mutant that is unknown or not in this build.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refused {
-    /// What is wrong.
     pub text: String,
-    /// What to do.
+    /// A suggested remedy.
     pub help: String,
 }
 
-/// The switches of nodes for these mutants.
+/// Returns the node mutants among these, as a set of switches.
 #[cfg(feature = "mutants")]
 pub fn of_nodes(mutants: &[Mutant]) -> node::Mutants {
     mutants.iter().fold(node::Mutants::NONE, |set, mutant| match mutant {
@@ -93,7 +90,7 @@ pub fn of_nodes(mutants: &[Mutant]) -> node::Mutants {
     })
 }
 
-/// The switches of clients for these mutants.
+/// Returns the client mutants among these, as a set of switches.
 #[cfg(feature = "mutants")]
 pub fn of_clients(mutants: &[Mutant]) -> client_side::Mutants {
     mutants.iter().fold(client_side::Mutants::NONE, |set, mutant| match mutant {
@@ -102,19 +99,19 @@ pub fn of_clients(mutants: &[Mutant]) -> client_side::Mutants {
     })
 }
 
-/// The switches of nodes: there are none in this build, and none can be named.
+/// Returns the empty set, since this build has no mutants.
 #[cfg(not(feature = "mutants"))]
 pub fn of_nodes(_: &[Mutant]) -> node::Mutants {
     node::Mutants::NONE
 }
 
-/// The switches of clients: there are none in this build, and none can be named.
+/// Returns the empty set, since this build has no mutants.
 #[cfg(not(feature = "mutants"))]
 pub fn of_clients(_: &[Mutant]) -> client_side::Mutants {
     client_side::Mutants::NONE
 }
 
-/// The override that adds mutants to those that a scenario names itself.
+/// Returns the override that adds `more` to the mutants that a scenario already names.
 pub fn addition(named: &[Mutant], more: &[String]) -> Option<String> {
     if more.is_empty() {
         return None;

@@ -1,4 +1,4 @@
-//! From a scenario to a world: hosts, nodes with their configuration, clients.
+//! Builds the world for a scenario: hosts, nodes with their configuration, and clients.
 
 use std::sync::Arc;
 
@@ -47,7 +47,7 @@ pub fn parsed_config(scenario: &Scenario, node: &NodeDef) -> Result<NodeConfig, 
     Ok(config)
 }
 
-/// A world with the scenario's nodes, formatted and not yet started, and the lab host.
+/// Builds a world with the lab host and the scenario's nodes, which are formatted but not started.
 pub fn world(scenario: &Scenario, seed: u64) -> Result<World, BuildError> {
     let cost = &scenario.cluster.host;
     let mut spec = WorldSpec {
@@ -58,7 +58,7 @@ pub fn world(scenario: &Scenario, seed: u64) -> Result<World, BuildError> {
     spec.disk.fsync = between(cost.fsync);
     #[cfg(feature = "nondeterministic")]
     {
-        // What must never be done, so that the meta-test can show that it notices.
+        // Deliberate nondeterminism, so that the meta-test can prove that it detects it.
         let drawn = std::hash::BuildHasher::hash_one(&std::hash::RandomState::new(), 0u8);
         spec.link.latency.high = Nanos(spec.link.latency.high.0 + drawn % 1_000_000);
     }
@@ -70,7 +70,8 @@ pub fn world(scenario: &Scenario, seed: u64) -> Result<World, BuildError> {
         let config = parsed_config(scenario, node)?;
         let host = world.add_host(&node.name);
         published.extend(ports_for_the_lab(&config).map(|(outside, inside)| (outside, (host, inside))));
-        // Only voters are told who the voters are; the others find them (`--no-initial-controllers`).
+        // Only voters are formatted with the voter set; the other nodes discover it
+        // (`--no-initial-controllers`).
         let cluster = NewCluster { voters: voters.clone().filter(|_| node.voter), ..cluster.clone() };
         let mut proc = ProcSpec::node(&node.name, NodeSetup { config: Arc::new(config), cluster });
         proc.start = between(cost.start);
@@ -86,8 +87,9 @@ pub fn world(scenario: &Scenario, seed: u64) -> Result<World, BuildError> {
     Ok(world)
 }
 
-/// The ports that a node advertises at `localhost`, each with the one on which it listens for it. A compose file has
-/// such a listener for the machine that runs the containers, and publishes its port there. That is the lab host.
+/// Returns each port that a node advertises at `localhost`, paired with the port of its listener. Compose
+/// files define such a listener for the machine that runs the containers, and publish its port there. In the
+/// simulation that machine is the lab host.
 fn ports_for_the_lab(config: &NodeConfig) -> impl Iterator<Item = (u16, u16)> {
     config.advertised.iter().filter(|told| is_localhost(&told.endpoint.host)).filter_map(|told| {
         let listener = config.listeners.iter().find(|listener| listener.name == told.name)?;
@@ -95,7 +97,7 @@ fn ports_for_the_lab(config: &NodeConfig) -> impl Iterator<Item = (u16, u16)> {
     })
 }
 
-/// The cluster's id is part of what the seed decides.
+/// Derives the cluster id from the seed.
 pub fn cluster_id(seed: u64) -> Uuid {
     let mut chance = derive(seed, "cluster id");
     let mut bytes = [0; 16];
@@ -105,8 +107,8 @@ pub fn cluster_id(seed: u64) -> Uuid {
     Uuid::from_random(bytes)
 }
 
-/// The voters with which a dynamic quorum is formatted (`--initial-controllers`); none where the configuration names
-/// them.
+/// Returns the voters with which a dynamic quorum is formatted (`--initial-controllers`), or `None` for a
+/// static quorum.
 pub fn first_voters(scenario: &Scenario, seed: u64) -> Option<VoterSet> {
     if !scenario.cluster.config.contains_key(BOOTSTRAP_SERVERS) {
         return None;
@@ -120,7 +122,7 @@ pub fn first_voters(scenario: &Scenario, seed: u64) -> Option<VoterSet> {
             }
             Uuid::from_random(bytes)
         };
-        // As Kafka's: a command line takes an id that begins with a dash for an option.
+        // As in Kafka, avoid ids that start with a dash: a command line would parse them as options.
         let mut directory_id = draw();
         while directory_id.to_text().starts_with('-') {
             directory_id = draw();
@@ -135,12 +137,12 @@ pub fn first_voters(scenario: &Scenario, seed: u64) -> Option<VoterSet> {
     Some(VoterSet::new(nodes.map(voter).collect()))
 }
 
-/// A range as the world takes it.
+/// Converts a scenario's duration range to the world's type.
 pub fn between(range: DurationRange) -> Between {
     Between { low: Nanos(range.low.0), high: Nanos(range.high.0) }
 }
 
-/// A link's settings on top of what it was.
+/// Applies a scenario's link settings on top of `spec`.
 pub fn link_spec(settings: &LinkSettings, mut spec: LinkSpec) -> LinkSpec {
     if let Some(latency) = settings.latency {
         spec.latency = between(latency);
@@ -160,14 +162,14 @@ pub fn link_spec(settings: &LinkSettings, mut spec: LinkSpec) -> LinkSpec {
     spec
 }
 
-/// Every broker's endpoint, in the order of their ids.
+/// Returns the endpoint of every broker, ordered by id.
 pub fn bootstrap(scenario: &Scenario) -> Vec<Endpoint> {
     let port = |node: &NodeDef| {
         let given = |config: &SortedMap<String, String>| config.contains_key("listeners");
         if !given(&scenario.cluster.config) && !given(&node.config) {
             return BROKER_PORT;
         }
-        let config = NodeConfig::parse(&node_config(scenario, node)).expect("checked when it was read");
+        let config = NodeConfig::parse(&node_config(scenario, node)).expect("the node configuration was validated when the scenario was loaded");
         let own = config.listener_name(Listener::Broker).to_owned();
         config.listeners.iter().find(|l| l.name == own).map_or(BROKER_PORT, |l| l.endpoint.port)
     };
@@ -180,7 +182,8 @@ pub fn names(scenario: &Scenario) -> Names {
     Names::new(scenario.producer_names().iter().map(|n| Arc::from(n.as_str())).collect())
 }
 
-/// How the next incarnation of a client's process is made; `first` are the numbers of its first message and transaction.
+/// Returns the factory for the next incarnation of a client process. `first` holds the numbers of its first
+/// message and its first transaction.
 pub fn client_make(scenario: &Scenario, client: &Client, process: &str, first: (u64, u64)) -> Make {
     match &client.kind {
         ClientKind::Hostile { rate, count, targets, sends } => {
@@ -235,11 +238,11 @@ fn client_maker(scenario: &Scenario, client: &Client, process: &str, first: (u64
                 Ok(Process::Admin(Box::new(made)))
             })
         }
-        ClientKind::Hostile { .. } => unreachable!("it is no client process"),
+        ClientKind::Hostile { .. } => unreachable!("a hostile client is built by hostile_factory"),
     }
 }
 
-/// What all kinds of clients are made with.
+/// Parameters shared by all kinds of clients.
 struct Common<'a> {
     scenario: &'a Scenario,
     name: Arc<str>,
@@ -249,7 +252,7 @@ struct Common<'a> {
 
 fn producer_maker(common: Common<'_>, kind: &ClientKind, first_message: u64) -> ClientMaker {
     let ClientKind::Producer { topic, rate, count, keys, size, partition } = kind else {
-        unreachable!("it is a producer")
+        unreachable!("the caller matched a producer")
     };
     let spec = ProducerSpec {
         name: common.name,
@@ -274,10 +277,11 @@ fn producer_maker(common: Common<'_>, kind: &ClientKind, first_message: u64) -> 
 
 fn consumer_maker(mut common: Common<'_>, kind: &ClientKind) -> ClientMaker {
     let ClientKind::Consumer { topics, group, partitions, from, processing, commit } = kind else {
-        unreachable!("it is a consumer")
+        unreachable!("the caller matched a consumer")
     };
     let tp = |(t, p): &(String, i32)| TopicPartition::new(t.as_str(), *p);
-    // With partitions of its own it is no member, but begins where the group committed, and commits for it.
+    // A consumer with manually assigned partitions does not join the group, but still starts from the group's
+    // offsets and commits to it.
     if let Some(group) = group {
         common.config.insert("group.id".to_owned(), group.clone());
     }
@@ -316,7 +320,7 @@ fn consumer_maker(mut common: Common<'_>, kind: &ClientKind) -> ClientMaker {
 fn transactional_maker(common: Common<'_>, kind: &ClientKind, first: (u64, u64)) -> ClientMaker {
     let ClientKind::Transactional { from, to, group, transaction_size, abort_every, processing } = kind
     else {
-        unreachable!("it is a transactional client")
+        unreachable!("the caller matched a transactional client")
     };
     let spec = TransactionalSpec {
         name: common.name,
@@ -340,7 +344,8 @@ fn transactional_maker(common: Common<'_>, kind: &ClientKind, first: (u64, u64))
     })
 }
 
-/// The `transactional.id` of a client's process, if it has one: its own name unless the file gives another.
+/// Returns the `transactional.id` of a client process, if it has one. A transactional client defaults to its
+/// process name.
 pub fn transactional_id(client: &Client, process: &str) -> Option<String> {
     let given = client.config.get("transactional.id").cloned();
     match client.kind {
@@ -350,7 +355,7 @@ pub fn transactional_id(client: &Client, process: &str) -> Option<String> {
     }
 }
 
-/// When a consumer commits; one without a group never does.
+/// Returns a consumer's commit mode. A consumer without a group never commits.
 fn commit_of(commit: crate::scenario::Commit, in_group: bool) -> Commit {
     match commit {
         _ if !in_group => Commit::None,
@@ -361,13 +366,13 @@ fn commit_of(commit: crate::scenario::Commit, in_group: bool) -> Commit {
     }
 }
 
-/// The bootstrap servers that can be found by their names: Kafka's clients look them up once, when they are made.
+/// Returns the bootstrap servers whose names resolve. Kafka's clients resolve them once, at construction.
 fn resolvable(boot: &ClientBoot<'_>, bootstrap: &[Endpoint]) -> Result<Vec<Endpoint>, String> {
     let found: Vec<Endpoint> = bootstrap.iter().filter(|to| (boot.resolves)(&to.host)).cloned().collect();
     if found.is_empty() { Err(client::NO_BOOTSTRAP.to_owned()) } else { Ok(found) }
 }
 
-/// `host:port`, or a host alone with Kafka's port.
+/// Parses `host:port`, or a bare host with Kafka's default port.
 fn endpoint(text: &str) -> Option<Endpoint> {
     match text.trim().rsplit_once(':') {
         Some((host, port)) => Some(Endpoint::new(host, port.parse().ok()?)),
@@ -375,13 +380,13 @@ fn endpoint(text: &str) -> Option<Endpoint> {
     }
 }
 
-/// A rate as whole messages in whole nanoseconds, exact to a thousandth of a message a second.
+/// Converts a rate to integers, with a precision of 0.001 messages per second.
 fn exact_rate(per_second: f64) -> Rate {
     let messages = ((per_second * 1e3).round() as u64).max(1);
     Rate { messages, per: Nanos::from_secs(1_000) }
 }
 
-/// The reader that reads everything at the end.
+/// Returns the process that reads all topics at the end of a run.
 pub fn reader(scenario: &Scenario, topics: &[String]) -> ProcSpec {
     let spec = ReaderSpec {
         name: "final-reader".into(),

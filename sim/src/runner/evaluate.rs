@@ -1,4 +1,4 @@
-//! Expectations: whether one holds at this instant, and what was found instead.
+//! Evaluates an expectation against the current state, and describes the actual values.
 
 use broker_core::event::PartitionState;
 use wire::sorted::{SortedMap, SortedSet};
@@ -6,88 +6,89 @@ use wire::sorted::{SortedMap, SortedSet};
 use super::stats::ClientStats;
 use crate::scenario::{Duration, Expect, ExpectField, Subject, Want, Who};
 
-/// What an expectation may look at.
+/// The state that expectations are evaluated against.
 pub trait View {
-    /// Virtual time of this instant, in nanoseconds.
+    /// Returns the current virtual time, in nanoseconds.
     fn now(&self) -> u64;
-    /// The instant of the last step that changed something, in nanoseconds: no window begins before it.
+    /// Returns the time of the last step that changed something, in nanoseconds. No rate window may start
+    /// before it.
     fn changed_at(&self) -> u64;
-    /// The partitions of a topic, in order; empty if there is no such topic.
+    /// Returns a topic's partitions in order, or nothing if the topic does not exist.
     fn partitions(&self, topic: &str) -> Vec<i32>;
-    /// A partition as committed in the metadata log.
+    /// Returns a partition's state as committed in the metadata log.
     fn partition(&self, topic: &str, partition: i32) -> Option<PartitionState>;
-    /// Log end offset and high watermark of the present leader, if it runs.
+    /// Returns the log end offset and high watermark of the current leader, if it is running.
     fn leader_log(&self, topic: &str, partition: i32) -> Option<(i64, i64)>;
-    /// Whether the record bytes of all members of the ISR are equal; `None` if one cannot be looked at.
+    /// Returns whether all ISR members have identical record bytes, or `None` if one of them cannot be
+    /// inspected.
     fn same_log(&self, topic: &str, partition: i32) -> Option<bool>;
-    /// What a client did; its own name or that of one instance.
+    /// Returns the statistics of a client or of one of its instances.
     fn client(&self, name: &str) -> Option<&ClientStats>;
-    /// What a command in the background has printed so far; `None` if there is no such process.
+    /// Returns the output of a background command so far, or `None` if there is no such process.
     fn printed(&self, name: &str) -> Option<String>;
-    /// A node's state: `running`, `down`, ….
+    /// Returns a node's state: `running`, `down`, ….
     fn node_state(&self, name: &str) -> String;
-    /// The names of the events of a node since the last step that was not an `expect`, each perhaps with a partition.
+    /// Returns the name and, if any, the partition of each event that a node has emitted since the last step
+    /// other than `expect`.
     fn node_events(&self, name: &str) -> Vec<(String, Option<String>)>;
-    /// A group as its coordinator knows it; why not, if nobody can tell.
+    /// Returns a group's state according to its coordinator, or the reason why it is unavailable.
     fn group(&self, name: &str) -> Result<GroupState, String>;
-    /// The same for an expectation, which is looked at after every event: what it does not name may be left out.
+    /// Like [`View::group`], but may omit the fields that the expectation does not use, since it is evaluated
+    /// after every event.
     fn group_for(&self, name: &str, _expect: &Expect) -> Result<GroupState, String> {
         self.group(name)
     }
-    /// Records below a group's committed offsets that it should have processed and did not; `None` if a partition has
-    /// no leader that could tell.
+    /// Returns the number of records below a group's committed offsets that it should have processed but did
+    /// not, or `None` if a partition has no running leader.
     fn missed(&self, group: &str) -> Option<u64>;
-    /// Leader, epoch, voters and the lag of the slowest voter.
+    /// Returns the quorum's leader, epoch and voters, and the lag of the slowest voter.
     fn quorum(&self) -> QuorumView;
-    /// What was found by now, by checkers' names.
+    /// Returns the names of the checkers that have reported a violation so far.
     fn violations(&self) -> SortedSet<String>;
-    /// Whether they found what a file means by a name.
+    /// Returns true if there is a violation that matches `name` as used in a scenario file.
     fn has_violation(&self, name: &str) -> bool {
         self.violations().contains(name)
     }
-    /// The ids of the nodes that somebody stands for; the id -1 is `none`. An unresolvable reference is an error text.
+    /// Resolves a target to node ids, where -1 means `none`. Fails with a message if a reference cannot be
+    /// resolved.
     fn resolve(&self, who: &Who) -> Result<Vec<i32>, String>;
-    /// The names of the nodes that somebody stands for.
+    /// Resolves a target to node names.
     fn resolve_names(&self, who: &Who) -> Result<Vec<String>, String>;
 }
 
-/// A group, and what its clients did.
+/// A consumer group's state and the statistics of its clients.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GroupState {
-    /// Kafka's name of its state.
+    /// The state's name in Kafka.
     pub state: String,
-    /// How many members it has.
     pub members: usize,
-    /// The partitions of each member, by its `client.id`, in order.
+    /// Sorted partitions of each member, by `client.id`.
     pub assigned: SortedMap<String, Vec<String>>,
-    /// Generations since it was made.
+    /// Number of generations since the group was created.
     pub rebalances: i32,
     /// Committed offsets by partition.
     pub committed: SortedMap<String, i64>,
-    /// Σ high watermark − committed; `None` if a partition has no leader that could tell.
+    /// Sum of high watermark minus committed offset, or `None` if a partition has no running leader.
     pub lag: Option<i64>,
-    /// Records processed.
     pub processed: u64,
-    /// Records processed again.
+    /// Number of records that were processed more than once.
     pub reprocessed: u64,
 }
 
-/// The metadata quorum as far as the live controllers know.
+/// The metadata quorum according to the running controllers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct QuorumView {
-    /// The leader's id, if there is one.
     pub leader: Option<i32>,
-    /// The highest epoch.
+    /// Highest epoch of any controller.
     pub epoch: i32,
-    /// All voters.
     pub voters: Vec<i32>,
-    /// Leader's log end minus the slowest voter's; absent without a leader.
+    /// Log end offset of the leader minus that of the slowest voter, or `None` without a leader.
     pub lag: Option<i64>,
 }
 
-/// Whether an expectation holds now; if not, what was found.
+/// Evaluates an expectation: `Ok` if it holds now, `Err` if not.
 ///
-/// `Ok` carries what was found, too, for the report.
+/// Both variants describe the actual values, for the report.
 pub fn holds(expect: &Expect, view: &dyn View) -> Result<String, String> {
     match &expect.on {
         Subject::Partition(topic, partition) => {
@@ -172,14 +173,14 @@ fn partition_field(
             (format!("leader epoch {}", state.leader_epoch), number(want, f64::from(state.leader_epoch)))
         }
         ExpectField::LogEnd | ExpectField::HighWatermark => match log() {
-            None => ("the leader does not run".to_owned(), false),
+            None => ("the leader is not running".to_owned(), false),
             Some((end, _)) if field == ExpectField::LogEnd => {
                 (format!("log end {end}"), number(want, end as f64))
             }
             Some((_, high)) => (format!("high watermark {high}"), number(want, high as f64)),
         },
         ExpectField::SameLog => match view.same_log(topic, partition) {
-            None => ("a member of the ISR cannot be looked at".to_owned(), false),
+            None => ("a member of the ISR cannot be inspected".to_owned(), false),
             Some(same) => (if same { "equal logs" } else { "logs differ" }.to_owned(), truth(want, same)),
         },
         other => unreachable!("the parser accepts {other} only for other subjects"),
@@ -202,7 +203,7 @@ fn on_client(expect: &Expect, view: &dyn View, name: &str) -> Result<String, Str
     Ok(found.join(", "))
 }
 
-/// Whether a text is in what a command has printed; told is the last line of that.
+/// Checks a command's output for a text. The description quotes the last line of the output.
 fn printed(want: &Want, all: &str) -> (String, bool) {
     fn holds(want: &Want, all: &str) -> bool {
         match want {
@@ -233,14 +234,14 @@ fn on_group(expect: &Expect, view: &dyn View, name: &str) -> Result<String, Stri
     Ok(format!("group {name}: {}", found.join(", ")))
 }
 
-/// A count that only leaders can tell.
+/// Checks a count that is known only if every partition has a leader.
 fn counted<T: std::fmt::Display + Copy + TryInto<i64>>(
     field: ExpectField,
     want: &Want,
     found: Option<T>,
 ) -> (String, bool) {
     match found {
-        None => (format!("{field}: a partition has no leader that could tell"), false),
+        None => (format!("{field}: unknown, because a partition has no running leader"), false),
         Some(n) => (format!("{field} {n}"), number(want, n.try_into().unwrap_or(i64::MAX) as f64)),
     }
 }
@@ -305,7 +306,7 @@ fn client_field(field: ExpectField, want: &Want, view: &dyn View, stats: &Client
     }
 }
 
-/// A rate over a window that must not reach back behind the last change.
+/// Checks a rate over a window, which must not start before the last change.
 fn rate(field: ExpectField, want: &Want, view: &dyn View, measure: impl Fn(u64) -> f64) -> (String, bool) {
     let (inner, negated) = match want {
         Want::Not(inner) => (&**inner, true),
@@ -364,7 +365,7 @@ fn on_quorum(expect: &Expect, view: &dyn View) -> Result<String, String> {
             }
             _ => match quorum.lag {
                 Some(lag) => (format!("lag {lag}"), number(want, lag as f64)),
-                None => ("no leader, no lag".to_owned(), false),
+                None => ("lag unknown, because there is no leader".to_owned(), false),
             },
         };
         if !ok {
@@ -412,7 +413,7 @@ fn on_node(expect: &Expect, view: &dyn View, who: &Who) -> Result<String, String
     Ok(found.join(", "))
 }
 
-// --- what a want accepts
+// --- matching values
 
 pub(super) fn number(want: &Want, found: f64) -> bool {
     match want {

@@ -25,7 +25,7 @@ type Partitions = SortedMap<(String, i32), PartitionState>;
 /// The history of a scenario's groups.
 #[derive(Clone, Debug, Default)]
 pub struct GroupHistory {
-    /// By the name of the process, which is also its `client.id`.
+    /// Keyed by process name, which is also the `client.id`.
     members: SortedMap<String, Member>,
     groups: SortedMap<String, Group>,
 }
@@ -36,7 +36,7 @@ struct Member {
     is_classic: bool,
     is_static: bool,
     has_rack: bool,
-    /// It led the last generation that it joined.
+    /// True if the member was the leader of the last generation that it joined.
     leads: bool,
 }
 
@@ -51,13 +51,13 @@ struct Group {
     timed_out_at: Option<SimTime>,
     /// Members whose session expired and that have not joined again.
     expired: usize,
-    /// What preceded the current rebalance; `None` while the group is stable.
+    /// Cause of the current rebalance; `None` while the group is stable.
     rebalance: Option<RebalanceCause>,
     /// The last commit of each partition that was acknowledged to a member.
     acknowledged: SortedMap<TopicPartition, i64>,
 }
 
-/// How far a group is on its way from the consumer protocol back to the classic one.
+/// Progress of a group's downgrade from the consumer protocol to the classic protocol.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Downgrade {
     #[default]
@@ -122,7 +122,7 @@ impl GroupHistory {
         history
     }
 
-    /// Records what happened to a process, which has this name.
+    /// Records an event of the process `name`.
     pub(super) fn record(
         &mut self,
         world: Option<&World>,

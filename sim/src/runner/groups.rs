@@ -1,8 +1,9 @@
-//! What the clients have processed, record by record of virtual time, and what of it is a group's.
+//! Tracks, in virtual time, which records the consumers and their groups have processed.
 //!
-//! A record counts once its processing has ended: record `i` of a poll at `processing_from + (i + 1) · per_record`, if its
-//! process lived until then. What a killed consumer had polled and not processed does not count, whatever it had
-//! committed: by `processed`, `reprocessed` and `missed` at-most-once and at-least-once can be told apart.
+//! A record counts once its processing has finished: record `i` of a poll counts at `processing_from +
+//! (i + 1) · per_record`, if its process is still alive then. Records that a killed consumer had polled but
+//! not processed do not count, regardless of what it had committed. That lets `processed`, `reprocessed` and
+//! `missed` distinguish at-most-once from at-least-once delivery.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -12,35 +13,35 @@ use client::{Polled, TopicPartition};
 use crate::checkers::history::PartitionIndex;
 use crate::scenario::{ClientKind, Scenario};
 
-/// Records of one poll and one partition that are being processed.
+/// The records of one poll and one partition, while they are being processed.
 #[derive(Clone, Debug)]
 struct Run {
-    /// None: of a topic that was deleted meanwhile.
+    /// `None` if the topic has been deleted in the meantime.
     at: Option<PartitionIndex>,
     offsets: Vec<i64>,
-    /// How many of them are done.
+    /// Number of records that are finished.
     done: usize,
-    /// When the first was begun, and how long each takes, in nanoseconds.
+    /// Start time of the first record, in nanoseconds, like `per_record`.
     from: u64,
     per_record: u64,
 }
 
 impl Run {
-    /// When the next record is done.
+    /// Returns the time at which the next record is finished.
     fn next(&self) -> u64 {
         self.from.saturating_add(self.per_record.saturating_mul(self.done as u64 + 1))
     }
 }
 
-/// What one group has processed.
+/// The records that one group has processed.
 #[derive(Clone, Debug, Default)]
 pub struct Processed {
-    /// How many records, each time counted.
+    /// Number of processed records, including repeats.
     pub records: u64,
-    /// How many of them were processed before.
+    /// Number of those that had been processed before.
     pub again: u64,
     seen: BTreeMap<PartitionIndex, Vec<u64>>,
-    /// What retention deleted before it was processed.
+    /// Offsets that retention deleted before they were processed.
     expired: BTreeMap<PartitionIndex, BTreeSet<i64>>,
 }
 
@@ -57,54 +58,53 @@ impl Processed {
         bits[word] |= bit;
     }
 
-    /// Whether somebody processed the record at an offset.
+    /// Returns true if any member processed the record at `offset`.
     pub fn has(&self, at: PartitionIndex, offset: i64) -> bool {
         let Ok(offset) = usize::try_from(offset) else { return false };
         let word = self.seen.get(&at).and_then(|bits| bits.get(offset / 64));
         word.is_some_and(|word| word & (1 << (offset % 64)) != 0)
     }
 
-    /// How many records of a partition below `end` retention deleted before they were processed.
+    /// Returns the number of records below `end` that retention deleted before they were processed.
     pub fn expired(&self, at: PartitionIndex, end: i64) -> u64 {
         let expired = self.expired.get(&at).into_iter().flat_map(|offsets| offsets.range(..end));
         expired.filter(|offset| !self.has(at, **offset)).count() as u64
     }
 
-    /// Whether everything of a partition below `end` was processed.
+    /// Returns true if all offsets of a partition below `end` were processed.
     pub fn has_all(&self, at: PartitionIndex, end: i64) -> bool {
         (0..end).all(|offset| self.has(at, offset))
     }
 }
 
-/// What one process has begun, and for which group.
+/// A consumer process's group and its unfinished records.
 #[derive(Clone, Debug, Default)]
 struct Worker {
     group: Option<String>,
     runs: VecDeque<Run>,
 }
 
-/// Who processes what.
+/// Processing state of all consumers and groups.
 #[derive(Clone, Debug, Default)]
 pub struct Processing {
-    /// By the process's place among the clients.
+    /// Keyed by client index.
     workers: BTreeMap<usize, Worker>,
     groups: BTreeMap<String, Processed>,
-    /// Nothing is done before.
+    /// Earliest time at which a record is finished.
     due: Option<u64>,
 }
 
 impl Processing {
-    /// A process works for a group, or for itself.
+    /// Registers a consumer process with its group, if it has one.
     pub fn worker(&mut self, place: usize, group: Option<&str>) {
         self.workers.entry(place).or_default().group = group.map(str::to_owned);
     }
 
-    /// What a group has processed.
     pub fn of_group(&self, group: &str) -> Option<&Processed> {
         self.groups.get(group)
     }
 
-    /// A process begins with what it polled.
+    /// Starts processing the result of a poll.
     pub fn begin(&mut self, place: usize, at: PartitionIndex, polled: &Polled) {
         let run = Run {
             at: Some(at),
@@ -117,7 +117,8 @@ impl Processing {
         self.workers.entry(place).or_default().runs.push_back(run);
     }
 
-    /// Counts what a poll has returned at `now`, if it takes no time and nobody is at work. Whether it did.
+    /// Fast path: counts a poll's records immediately if processing takes no time and no other records are
+    /// pending. Returns false if that does not apply.
     #[inline]
     pub fn do_at_once(&mut self, place: usize, at: PartitionIndex, polled: &Polled, now: u64) -> bool {
         if polled.per_record.0 > 0 || polled.processing_from.0 > now || self.due.is_some() {
@@ -130,7 +131,8 @@ impl Processing {
         true
     }
 
-    /// Time is `now`: what is done counts; tells how many records each process has done since.
+    /// Advances to `now` and counts the finished records. Calls `done` with each client index and its number
+    /// of newly finished records.
     pub fn pass_to(&mut self, now: u64, mut done: impl FnMut(usize, u64)) {
         if self.due.is_none_or(|due| due > now) {
             return;
@@ -163,12 +165,13 @@ impl Processing {
         }
     }
 
-    /// When the next record is done, if nothing happens before, in nanoseconds.
+    /// Returns the time at which the next record is due to be finished, in nanoseconds.
     pub fn due(&self) -> Option<u64> {
         self.due
     }
 
-    /// Retention deletes messages of a partition. Who had begun with it and not come so far will never get them.
+    /// Records that retention deleted `messages` from a partition. Groups that consume the partition but have
+    /// not reached them will never get them.
     pub fn expire(&mut self, at: PartitionIndex, messages: impl Iterator<Item = i64> + Clone) {
         for group in self.groups.values_mut().filter(|group| group.seen.contains_key(&at)) {
             let missed: Vec<i64> = messages.clone().filter(|offset| !group.has(at, *offset)).collect();
@@ -176,7 +179,7 @@ impl Processing {
         }
     }
 
-    /// A partition's topic was deleted: another one of its name has other records.
+    /// Forgets the partitions of a deleted topic, since a new topic of the same name has different records.
     pub fn topic_deleted(&mut self, is_of_it: impl Fn(PartitionIndex) -> bool) {
         for group in self.groups.values_mut() {
             group.seen.retain(|at, _| !is_of_it(*at));
@@ -187,7 +190,7 @@ impl Processing {
         }
     }
 
-    /// A process is gone, and what it had begun with it.
+    /// Discards the unfinished records of a process that has exited.
     pub fn gone(&mut self, place: usize) {
         if let Some(worker) = self.workers.get_mut(&place) {
             worker.runs.clear();
@@ -203,7 +206,6 @@ pub struct Coordinated {
 }
 
 impl Coordinated {
-    /// Of a scenario's clients.
     pub fn of(scenario: &Scenario) -> Coordinated {
         let mut all = Coordinated::default();
         for client in &scenario.clients {
@@ -218,7 +220,8 @@ impl Coordinated {
         all
     }
 
-    /// What the leader of a partition of a coordinators' topic, which has `count` of them, is the coordinator of.
+    /// Describes the groups or transactional ids that the leader of `partition` coordinates. `count` is the
+    /// number of partitions of its internal topic.
     pub fn by(&self, partition: &TopicPartition, count: i32) -> Vec<String> {
         let (what, ids) = match &*partition.topic {
             GROUP_TOPIC => ("group", &self.groups),

@@ -1,8 +1,8 @@
-//! Whether the cluster has come to rest, and what it waits for if it has not, in words.
+//! Decides whether the cluster has converged and, if it has not, describes what is pending.
 //!
-//! At rest every node runs, the quorum has a leader, every partition has a leader and its full ISR, groups are stable,
-//! transactions have ended, and consumers have read everything. [`pending`] says what is missing; the text of every run
-//! that ends as liveness ends with it.
+//! The cluster has converged when every node is running, the quorum has a leader, every partition has a
+//! leader and a full ISR, all groups are stable, all transactions have ended, and the consumers have read
+//! everything. [`pending`] lists what is missing; every liveness failure message ends with that list.
 //!
 //! A node may end by itself, as one does that cannot register in time. Whoever looks after Kafka's nodes starts them again,
 //! and so does `ScenarioRunner::come_to_rest`.
@@ -19,22 +19,21 @@ use super::{RunFailure, ScenarioRunner};
 use crate::scenario::{Client, ClientKind};
 use crate::world::{ProcId, ProcState, SimTime, Stage, World};
 
-/// So many reasons are told.
+/// Maximum number of reasons in a message.
 const TOLD: usize = 6;
-/// A cluster that was not at rest is looked at again after this much time, in nanoseconds.
+/// Interval between convergence checks, in nanoseconds.
 const LOOK_AGAIN: u64 = 100_000_000;
-/// A node that has ended by itself is started again after this much time, and each time after twice as much, in nanoseconds.
+/// Initial delay before a halted node is restarted, in nanoseconds. The delay doubles each time.
 const START_AGAIN: u64 = 1_000_000_000;
 
-/// Something that the cluster waits for.
+/// A reason why the cluster has not converged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Reason {
     on: Awaited,
-    /// In words.
     text: String,
 }
 
-/// What a [`Reason`] is about.
+/// The subject of a [`Reason`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Awaited {
     /// A node or the quorum.
@@ -45,16 +44,16 @@ enum Awaited {
     Transaction(PartitionKey, i64),
     /// A stable group.
     Group(String),
-    /// A consumer's position, with the group that the consumer has.
+    /// A consumer's position, with the consumer's group.
     Position(PartitionKey, Option<String>),
 }
 
-/// What the cluster waits for; empty if it is at rest.
+/// Describes what keeps the cluster from converging; empty if it has converged.
 pub fn pending(player: &ScenarioRunner, world: &World) -> Vec<String> {
     reasons(&Look { player, world }, usize::MAX).into_iter().map(|reason| reason.text).collect()
 }
 
-/// Why a run ends as liveness, with what the cluster waits for.
+/// Appends the pending conditions to the message of a liveness failure.
 pub fn because(why: &str, pending: &[String]) -> String {
     if pending.is_empty() {
         return why.to_owned();
@@ -65,9 +64,11 @@ pub fn because(why: &str, pending: &[String]) -> String {
 }
 
 impl ScenarioRunner {
-    /// Lets time pass until the cluster is at rest. Kafka's coordinators go by the wall clock: a transaction that began under
-    /// a clock that was ahead has its time-out only when the right clock gets there, and a group that was given partitions
-    /// under such a clock gets no others before.
+    /// Advances time until the cluster has converged.
+    ///
+    /// Kafka's coordinators use the wall clock, so clock faults extend the deadline. A transaction that began
+    /// while the clock was ahead times out only when the corrected clock catches up, and a group that was
+    /// assigned partitions during that time gets no new assignment before then.
     pub(super) async fn come_to_rest(&mut self, stage: &mut Stage) -> Result<(), RunFailure> {
         let within = self.scenario.finally.within;
         if self.rests_within(stage, within.0).await? {
@@ -92,7 +93,7 @@ impl ScenarioRunner {
 }
 
 impl ScenarioRunner {
-    /// A run that passes though the cluster has not come to rest says why.
+    /// Explains in the timeline why the run passes although the cluster has not converged.
     fn tell_damage(&mut self, world: &World) {
         for at in self.damaged(&Look { player: self, world }) {
             let why = match self.observer.cluster.stranded.contains(&at) {
@@ -126,7 +127,7 @@ impl ScenarioRunner {
                 player.halted(world).next().is_some() || reasons(&Look { player, world }, 1).is_empty()
             })?;
             if self.halted(stage.world()).next().is_none() {
-                // Between two looks it may have come to rest.
+                // The cluster may have converged since the last check.
                 return Ok(rests || reasons(&Look { player: self, world: stage.world() }, 1).is_empty());
             }
             if stage.world().now() >= until {
@@ -140,7 +141,7 @@ impl ScenarioRunner {
         }
     }
 
-    /// The nodes that have ended by themselves.
+    /// Returns the nodes that have halted by themselves.
     fn halted<'a>(&'a self, world: &'a World) -> impl Iterator<Item = ProcId> + 'a {
         let nodes = self.scenario.cluster.nodes.iter().filter_map(|node| world.proc(&node.name));
         nodes.filter(|proc| world.state(*proc) == ProcState::Halted)
@@ -148,8 +149,9 @@ impl ScenarioRunner {
 }
 
 impl ScenarioRunner {
-    /// For how long consumers will still try to commit before they give partitions up. Where such a partition's topic is
-    /// gone and the metadata do not tell them, Kafka's try until `max.poll.interval.ms` is over, and the group waits.
+    /// Returns how much longer consumers will retry a commit before they give up their partitions. If such a
+    /// partition's topic was deleted and their metadata does not show it, Kafka's consumers retry until
+    /// `max.poll.interval.ms` expires, which blocks the group.
     fn held_up(&self, world: &World) -> u64 {
         let clients = self.scenario.clients.iter().flat_map(Client::processes);
         let until = clients.filter_map(|name| match world.client(world.proc(&name)?)? {
@@ -180,7 +182,7 @@ impl ScenarioRunner {
     }
 }
 
-/// At most so many of the things that the cluster waits for.
+/// Returns up to `limit` reasons why the cluster has not converged.
 fn reasons(look: &Look<'_>, limit: usize) -> Vec<Reason> {
     let mut found = Vec::new();
     let parts: [fn(&Look<'_>, usize, &mut Vec<Reason>); 6] =
@@ -218,12 +220,12 @@ fn quorum(look: &Look<'_>, _: usize, found: &mut Vec<Reason>) {
     }
 }
 
-/// A broker as the text of a partition names it.
+/// A broker, as described in the message about a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Member {
     name: String,
     state: String,
-    /// The end of its replica's log, if that can be seen.
+    /// Log end offset of its replica, if known.
     end: Option<i64>,
 }
 
@@ -239,7 +241,7 @@ fn member(look: &Look<'_>, id: i32, topic: &str, partition: i32) -> Member {
     Member { state: look.node_state(&name), end: look.log_end(id, topic, partition), name }
 }
 
-/// The topics of clients first: theirs is the better story.
+/// Client topics come first, because they are more informative than internal ones.
 fn partitions(look: &Look<'_>, limit: usize, found: &mut Vec<Reason>) {
     for internal in [false, true] {
         let all = look.player.observer.cluster.partitions.iter();
@@ -258,7 +260,7 @@ fn partitions(look: &Look<'_>, limit: usize, found: &mut Vec<Reason>) {
     }
 }
 
-/// What a partition waits for that has no leader, or not all replicas in sync.
+/// Describes what a partition without a leader or with an incomplete ISR is waiting for.
 fn partition(name: &str, state: &PartitionState, high: Option<i64>, who: &dyn Fn(i32) -> Member) -> String {
     if state.leader < 0 {
         return no_leader(name, state, who);
@@ -269,7 +271,7 @@ fn partition(name: &str, state: &PartitionState, high: Option<i64>, who: &dyn Fn
         (Some(end), Some(high)) if end < high => format!("{}, which is at {end} of {high}", m.name),
         (Some(_), Some(_)) => format!("{}, which has everything and is not in the ISR yet", m.name),
         (None, _) => format!("{}, which has no log of it", m.name),
-        (Some(end), None) => format!("{}, which is at {end}, while its leader cannot be asked", m.name),
+        (Some(end), None) => format!("{}, which is at {end}, while its leader is unavailable", m.name),
     };
     format!("{name} waits for {}", out.map(behind).collect::<Vec<_>>().join(", and for "))
 }
@@ -318,14 +320,15 @@ fn transactions(look: &Look<'_>, limit: usize, found: &mut Vec<Reason>) {
     }
 }
 
-/// The processes of a consumer that run.
+/// Returns the running processes of a client.
 fn running<'a>(look: &'a Look<'_>, client: &Client) -> impl Iterator<Item = String> + use<'a> {
     let runs =
         |name: &String| look.world.proc(name).is_some_and(|p| look.world.state(p) == ProcState::Running);
     client.processes().into_iter().filter(runs)
 }
 
-/// The group whose member a consumer is. One with partitions of its own only commits for its group.
+/// Returns the group that a consumer is a member of. A consumer with manually assigned partitions only
+/// commits to its group.
 fn group_joined(client: &Client) -> Option<&str> {
     match &client.kind {
         ClientKind::Consumer { group, topics, .. } if !topics.is_empty() => group.as_deref(),
@@ -333,7 +336,7 @@ fn group_joined(client: &Client) -> Option<&str> {
     }
 }
 
-/// The groups that running consumers are in.
+/// Reports the groups of running consumers that are not stable.
 fn groups(look: &Look<'_>, limit: usize, found: &mut Vec<Reason>) {
     let mut known = SortedSet::new();
     for client in &look.player.scenario.clients {
@@ -344,18 +347,18 @@ fn groups(look: &Look<'_>, limit: usize, found: &mut Vec<Reason>) {
         let text = match look.group_state(group) {
             Some(state) if state == "Stable" => continue,
             Some(state) => format!("group {group} is {state}, not Stable"),
-            None => format!("group {group} has no coordinator that runs"),
+            None => format!("group {group} has no running coordinator"),
         };
         found.push(Reason { on: Awaited::Group(group.to_owned()), text });
     }
 }
 
-/// What running consumers have not read.
+/// Reports the partitions that running consumers have not read to the end.
 fn unread(look: &Look<'_>, limit: usize, found: &mut Vec<Reason>) {
     unread_of(look, &look.player.scenario.clients, limit, found);
 }
 
-/// Something that a consumer, which runs, has not read.
+/// Describes one partition that a running consumer has not read to the end, if there is any.
 pub(super) fn unread_by(look: &Look<'_>, client: &Client) -> Option<String> {
     let mut found = Vec::new();
     unread_of(look, std::slice::from_ref(client), 1, &mut found);
@@ -408,7 +411,8 @@ fn unread_of(look: &Look<'_>, clients: &[Client], limit: usize, found: &mut Vec<
     }
 }
 
-/// What running members of a group of consumers subscribe to. Programs in the same group may read other topics.
+/// Returns the topics that a group's running consumers subscribe to. Transactional clients in the same group
+/// may read other topics.
 fn topics_of_members(look: &Look<'_>, group: &str) -> SortedSet<String> {
     let clients = look.player.scenario.clients.iter();
     let members = clients
@@ -420,7 +424,7 @@ fn topics_of_members(look: &Look<'_>, group: &str) -> SortedSet<String> {
     topics.flatten().collect()
 }
 
-/// The running members of a group of consumers.
+/// Returns the running consumers of a group.
 fn members(look: &Look<'_>, group: &str) -> Vec<String> {
     let clients = look.player.scenario.clients.iter();
     clients
@@ -429,7 +433,7 @@ fn members(look: &Look<'_>, group: &str) -> Vec<String> {
         .collect()
 }
 
-/// Whether running consumers have read everything that their leaders have committed.
+/// Returns true if all running consumers have read up to the high watermarks.
 pub(super) fn is_all_read(player: &ScenarioRunner, world: &World) -> bool {
     let mut found = Vec::new();
     unread(&Look { player, world }, 1, &mut found);
@@ -452,7 +456,7 @@ mod tests {
         }
     }
 
-    /// Broker 1 runs and has 90 records, broker 2 is down, broker 3 is paused.
+    /// Broker 1 is running and has 90 records, broker 2 is down, and broker 3 is paused.
     fn who(id: i32) -> Member {
         let state = ["running", "down", "paused"][id as usize - 1].to_owned();
         Member { name: format!("broker-{id}"), state, end: (id == 1).then_some(90) }
@@ -497,7 +501,7 @@ mod tests {
             (
                 state(3, &[2, 3], &[]),
                 None,
-                "purchases-0 waits for broker-1, which is at 90, while its leader cannot be asked",
+                "purchases-0 waits for broker-1, which is at 90, while its leader is unavailable",
             ),
         ] {
             assert_eq!(partition("purchases-0", &state, high, &who), want);

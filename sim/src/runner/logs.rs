@@ -1,7 +1,7 @@
-//! What a partition's log holds now, read from the files of its present leader between two steps of the world.
+//! Reads a partition's log directly from the files of its current leader, between two simulation steps.
 //!
-//! The reader at the end of a run is a client like any other. An expectation in the middle cannot wait for one, and only
-//! looks.
+//! The final reader at the end of a run is an ordinary client. An expectation in the middle of a run cannot
+//! wait for a client, so it inspects the files instead.
 
 use bytes::Bytes;
 use client::workload::{Names, message_of};
@@ -11,17 +11,17 @@ use wire::Rope;
 use wire::batch::{Batch, Batches, ControlRecord};
 use wire::sorted::SortedMap;
 
-/// No batch of a scenario is larger once it is decompressed.
+/// Upper bound for the decompressed size of any batch in a scenario.
 const LARGEST_BATCH: usize = 256 << 20;
 
-/// The records of a log, markers of transactions left out.
+/// The records of a log, without transaction markers.
 #[derive(Debug)]
 pub struct Content {
-    /// The first offset that may be read.
+    /// Log start offset.
     pub start: i64,
-    /// Where reading ends: at the first open transaction, at damage, or at the end of the log.
+    /// Offset at which reading stops: the first open transaction, a corrupt batch, or the log end offset.
     pub end: i64,
-    /// Whether that is the end of the log.
+    /// True if `end` is the log end offset.
     pub complete: bool,
     batches: Vec<Kept>,
 }
@@ -33,11 +33,12 @@ struct Kept {
 }
 
 impl Content {
-    /// Of the bytes of a log that begins at `start` and ends at `end`, with its first open transaction at `open`.
+    /// Parses the bytes of a log that spans `start..end`. `open` is the first offset of its earliest open
+    /// transaction.
     pub fn of(bytes: Vec<u8>, start: i64, end: i64, open: Option<i64>) -> Content {
         let readable = open.unwrap_or(end).min(end);
         let mut content = Content { start, end: readable, complete: readable == end, batches: Vec::new() };
-        // The batches of each producer's transaction, until its marker says what becomes of them.
+        // Batches of each producer's ongoing transaction, kept until a marker decides its outcome.
         let mut ongoing: SortedMap<i64, Vec<usize>> = SortedMap::new();
         let mut sound = start;
         for batch in Batches::new(&Rope::from(Bytes::from(bytes))) {
@@ -62,14 +63,14 @@ impl Content {
         content
     }
 
-    /// The offsets of all records; `committed`: without those of aborted transactions.
+    /// Returns the offsets of all records, without those of aborted transactions if `committed` is set.
     pub fn offsets(&self, committed: bool) -> Vec<i64> {
         let mut offsets = Vec::new();
         self.each(committed, |offset, _| offsets.push(offset));
         offsets
     }
 
-    /// The messages that a reader of committed transactions finds.
+    /// Returns the messages that a `read_committed` consumer would see.
     pub fn messages(&self, names: &Names) -> Vec<PolledRecord> {
         let (mut messages, mut likely) = (Vec::new(), 0);
         self.each(true, |offset, value| {
@@ -105,7 +106,7 @@ mod tests {
 
     use super::*;
 
-    /// A batch of messages of `shop`; those of a producer id are in a transaction.
+    /// Builds a batch of messages from `shop`. It is transactional if it has a producer id.
     fn batch(base_offset: i64, numbers: std::ops::Range<u32>, producer_id: i64) -> Vec<u8> {
         let mut builder = BatchBuilder::new();
         numbers.for_each(|n| builder.append(0, None, Some(format!("shop-{n}").as_bytes()), &[]));
@@ -139,7 +140,7 @@ mod tests {
         assert_eq!(numbers(&content), [2, 3, 6, 7]);
         assert_eq!(content.offsets(false), [0, 1, 2, 3, 6, 7]);
         assert_eq!(content.offsets(true), [2, 3, 6, 7]);
-        // What was deleted from the beginning may still be in its segment.
+        // Records below the log start offset may still be in their segment.
         assert_eq!(Content::of(log.concat(), 3, 9, Some(8)).offsets(true), [3, 6, 7]);
     }
 

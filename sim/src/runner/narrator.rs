@@ -1,14 +1,14 @@
-//! The timeline in Kafka's words: which domain events a class is told, and how.
+//! Selects the domain events that appear in the timeline, and describes them in Kafka's terms.
 //!
-//! Most events are not told: appends and watermarks go on all the time. What is told is who leads, who is in sync,
-//! who is alive, what was cut off, and why.
+//! Frequent events such as appends and high watermark updates are left out. The timeline shows changes of
+//! leadership, ISR and liveness, and truncations, with their causes.
 
 use broker_core::event::{ChangeReason, Event, FenceReason, GroupAssignment, PartitionState};
 use client::ClientEvent;
 use client::event::TransactionEnd;
 use reports::{Tone, condense};
 
-/// A line of the timeline: what happened, and its tone. `None` for what is not told.
+/// Returns the text and tone of the timeline entry for a node's event, or `None` if it has no entry.
 pub fn node_event(event: &Event) -> Option<(String, Tone)> {
     let told = |text: String, tone| Some((text, tone));
     match event {
@@ -69,7 +69,8 @@ pub fn node_event(event: &Event) -> Option<(String, Tone)> {
         Event::PartitionChanged { partition, before: Some(before), after, reason } => {
             partition_change(&partition.to_string(), before, after, *reason)
         }
-        // Those of the coordinators' topics come with the topics.
+        // The configuration of an internal topic is set when the topic is created, so it is not reported
+        // separately.
         Event::ConfigChanged { resource, .. } if resource.starts_with("topic __") => None,
         Event::ConfigChanged { resource, name, value } => {
             told(format!("{resource}: {name}={}", value.as_deref().unwrap_or("(removed)")), Tone::Plain)
@@ -82,7 +83,8 @@ pub fn node_event(event: &Event) -> Option<(String, Tone)> {
             };
             told(format!("{partition}: log truncated from {from} to {to}{below}"), Tone::Bad)
         }
-        // Each follower meets what befell a log directory in each of its partitions; the directory's own line tells it.
+        // A failed log directory causes this error for every follower and partition. The directory's own
+        // entry covers them.
         Event::FetchFailed { error, .. } if error == "KAFKA_STORAGE_ERROR" => None,
         Event::FetchFailed { partition, error } => {
             told(format!("{partition}: fetch from the leader failed: {error}"), Tone::Bad)
@@ -126,7 +128,7 @@ pub fn node_event(event: &Event) -> Option<(String, Tone)> {
     }
 }
 
-/// A member's id without the part that nobody can remember: it begins with the `client.id`.
+/// Strips the UUID suffix from a member id, which leaves the `client.id`.
 fn member_name(member: &str) -> &str {
     const UUID: usize = 36;
     let name = member.len().checked_sub(UUID + 1).and_then(|end| member.get(..end));
@@ -163,7 +165,7 @@ fn change_reason(reason: ChangeReason) -> &'static str {
     }
 }
 
-/// The topic and the reason, if this is a change of a partition of a coordinators' topic.
+/// Returns the topic and the reason if the event is a change to a partition of an internal topic.
 pub fn internal_change(event: &Event) -> Option<(String, &'static str)> {
     match event {
         Event::PartitionChanged { partition, before: Some(_), reason, .. }
@@ -185,7 +187,8 @@ fn partition_change(
     Some((format!("{text} ({})", change_reason(reason)), tone))
 }
 
-/// What changed of a partition, what did not is left out. Whoever only sees it does not know why.
+/// Describes the fields of a partition that changed. Gives no reason, since an outside observer does not know
+/// it.
 pub fn partition_seen(name: &str, before: &PartitionState, after: &PartitionState) -> Option<(String, Tone)> {
     let mut parts = Vec::new();
     if before.leader != after.leader || before.leader_epoch != after.leader_epoch {
@@ -221,7 +224,7 @@ fn leader(id: i32) -> String {
     if id < 0 { "none".to_owned() } else { id.to_string() }
 }
 
-/// Ids as Kafka lists them.
+/// Formats ids the way Kafka lists them.
 pub fn ids(all: &[i32]) -> String {
     if all.is_empty() {
         "none".to_owned()
@@ -230,7 +233,7 @@ pub fn ids(all: &[i32]) -> String {
     }
 }
 
-/// A line of the timeline for a client's event.
+/// Returns the text and tone of the timeline entry for a client's event, or `None` if it has no entry.
 pub fn client_event(event: &ClientEvent) -> Option<(String, Tone)> {
     match event {
         ClientEvent::ConsumerFailed { error, message }
@@ -261,7 +264,8 @@ fn position_reason(reason: client::ResetReason) -> &'static str {
     }
 }
 
-/// The name of an event that an expectation may ask for, and its partition. Appends and watermarks are too many to keep.
+/// Returns the name by which an expectation can refer to an event, and the event's partition. Returns `None`
+/// for events that are too frequent to keep, such as appends and high watermark updates.
 pub fn named(event: &Event) -> Option<(&'static str, Option<String>)> {
     let at = |p: &broker_core::event::TopicPartition| Some(p.to_string());
     Some(match event {

@@ -1,44 +1,40 @@
-//! What a client did so far: counts, latencies, rates over windows.
+//! Statistics of a client: counts, latencies, and rates over time windows.
 
 use std::collections::VecDeque;
 
 use hdrhistogram::Histogram;
 
-/// Latencies are kept from a microsecond to an hour of virtual time, to three digits.
+/// Latencies are recorded from one microsecond to one hour of virtual time, with three significant digits.
 const HIGHEST_US: u64 = 3_600_000_000;
 
-/// Counts and latencies of one client of the scenario, all its instances and restarts together.
+/// Counts and latencies of one client of the scenario, summed over all its instances and restarts.
 #[derive(Clone, Debug)]
 pub struct ClientStats {
-    /// Messages made.
+    /// Messages created.
     pub sent: u64,
-    /// Acknowledged.
     pub acked: u64,
-    /// Given up, certainly not in a log.
+    /// Messages that failed and are definitely not in a log.
     pub failed: u64,
-    /// Given up, perhaps in a log.
+    /// Messages that failed but may be in a log.
     pub indefinite: u64,
-    /// Records received.
     pub received: u64,
-    /// Records whose processing is done.
+    /// Records whose processing has finished.
     pub processed: u64,
-    /// Transactions that were committed.
     pub committed: u64,
-    /// Transactions that were aborted.
     pub aborted: u64,
-    /// Acknowledged and gone: known after the final read.
+    /// Acknowledged messages that are missing. Known only after the final read.
     pub lost: u64,
-    /// Copies beyond the first: known after the final read.
+    /// Copies beyond the first. Known only after the final read.
     pub duplicated: u64,
-    /// Kafka's name of the last refused attempt.
+    /// Kafka's name for the error of the last failed attempt.
     pub last_error: Option<&'static str>,
-    /// Some batch has left it.
+    /// True once the client has sent a batch.
     pub has_sent_batch: bool,
-    /// It has run at some time.
+    /// True once the client has been started.
     pub started: bool,
-    /// It was killed, and not started again.
+    /// True if the client was killed and has not been restarted.
     pub killed: bool,
-    /// Why it ended by an error, if it did.
+    /// The fatal error that ended the client, if any.
     pub ended: Option<String>,
     /// True if that error is an `IllegalStateException`: the program called its library out of order.
     pub ended_in_illegal_state: bool,
@@ -79,56 +75,58 @@ impl ClientStats {
         (self.ended, self.ended_in_illegal_state) = (Some(message.to_owned()), illegal_state);
     }
 
-    /// `count` records were acknowledged at `at` (nanoseconds).
+    /// Records that `count` records were acknowledged at `at` (nanoseconds).
     #[inline]
     pub fn ack(&mut self, at: u64, count: u64) {
         self.acked += count;
         self.acks.add(at, count);
     }
 
-    /// The latency of `count` messages that were made together, and acknowledged together at `at`, in nanoseconds.
+    /// Records a latency of `ns` for `count` messages that were acknowledged at `at`. Both times are in
+    /// nanoseconds.
     #[inline]
     pub fn latency(&mut self, at: u64, ns: u64, count: u64) {
         self.latencies.add(at, ns, count);
     }
 
-    /// `count` records were received at `at` (nanoseconds).
+    /// Records that `count` records were received at `at` (nanoseconds).
     #[inline]
     pub fn read(&mut self, at: u64, count: u64) {
         self.received += count;
         self.reads.add(at, count);
     }
 
-    /// Acknowledgements in the window that ends at `now`, per second.
+    /// Returns the acknowledgements per second in the window that ends at `now`.
     pub fn acked_rate(&self, now: u64, over: u64) -> f64 {
         self.acks.rate(now, over)
     }
 
-    /// Acknowledgements in each whole second from one moment to another (nanoseconds).
+    /// Returns the number of acknowledgements in each full second between `from` and `to` (nanoseconds).
     pub fn acked_each_second(&self, from: u64, to: u64) -> Vec<u64> {
         self.acks.each_second(from, to)
     }
 
-    /// Records received in the window that ends at `now`, per second.
+    /// Returns the records received per second in the window that ends at `now`.
     pub fn received_rate(&self, now: u64, over: u64) -> f64 {
         self.reads.rate(now, over)
     }
 
-    /// A latency quantile in milliseconds (1.0 is the highest), over the whole run, or over a window that ends at `now`.
+    /// Returns a latency quantile in milliseconds, where 1.0 is the maximum. It covers the whole run, or
+    /// `window` given as its end and its length.
     pub fn quantile_ms(&self, quantile: f64, window: Option<(u64, u64)>) -> Option<f64> {
         self.latencies.quantile_ms(quantile, window)
     }
 }
 
-/// How many events of a kind happened, by time, in steps of ten milliseconds.
+/// Event counts over time, in buckets of ten milliseconds.
 #[derive(Clone, Debug, Default)]
 struct Series {
-    /// The number of the step, and how many happened in it, in order. Steps in which nothing happened are left out.
+    /// Index and count of each nonempty bucket, in order.
     steps: VecDeque<(u32, u32)>,
 }
 
 const STEP: u64 = 10_000_000;
-/// Windows longer than an hour are not asked for: a run's limit is an hour unless the scenario says otherwise.
+/// Number of buckets to keep. One hour suffices, since that is the default time limit of a run.
 const KEEP: u32 = (3_600_000_000_000 / STEP) as u32;
 
 impl Series {
@@ -163,22 +161,23 @@ impl Series {
     }
 }
 
-/// Steps are counted for more than a year of virtual time.
+/// Returns the index of the bucket for a time. A `u32` covers more than a year of virtual time.
 fn step_of(at: u64) -> u32 {
     u32::try_from(at / STEP).unwrap_or(u32::MAX)
 }
 
-/// Latencies of the whole run, and of each second for windows.
+/// A histogram of all latencies, plus recent samples for queries over a window.
 #[derive(Clone, Debug)]
 struct Latencies {
     whole: Histogram<u64>,
-    /// Those of the last minutes, an hour at most: few scenarios ask for windows, and those are short.
+    /// The latest samples, covering at most an hour. Few scenarios query windows, and those windows are
+    /// short.
     recent: VecDeque<Alike>,
-    /// Of how many messages that is.
+    /// Number of messages in `recent`.
     kept: u64,
 }
 
-/// Messages of one batch that were made together.
+/// The latency of messages that were created together and sent in one batch.
 #[derive(Clone, Copy, Debug)]
 struct Alike {
     at: u64,
@@ -190,14 +189,15 @@ const KEEP_RAW: u64 = 1 << 16;
 
 impl Latencies {
     fn new() -> Latencies {
-        // It grows with the latencies: most clients have none, and room for an hour takes 180 KB.
-        let whole = Histogram::new(3).expect("three digits can be kept");
+        // Let the histogram grow on demand: most clients record no latencies, and the range of one hour takes
+        // 180 KB.
+        let whole = Histogram::new(3).expect("three significant digits are a valid precision");
         Latencies { whole, recent: VecDeque::new(), kept: 0 }
     }
 
     fn add(&mut self, at: u64, ns: u64, count: u64) {
         let us = (ns / 1_000).clamp(1, HIGHEST_US);
-        self.whole.record_n(us, count).expect("it grows");
+        self.whole.record_n(us, count).expect("the histogram resizes automatically");
         let us = us.min(u64::from(u32::MAX)) as u32;
         self.recent.push_back(Alike { at, us, count: u32::try_from(count).unwrap_or(u32::MAX) });
         self.kept += count;
@@ -224,7 +224,7 @@ impl Latencies {
             Some((now, over)) => {
                 let from = now.saturating_sub(over);
                 let within = self.recent.iter().rev().take_while(|alike| alike.at >= from);
-                // An expectation asks after every event, so the maximum must not need a sort.
+                // Expectations query this after every event, so the maximum must not need a sort.
                 if quantile >= 1.0 {
                     return within.map(|alike| alike.us).max().map(|us| f64::from(us) / 1e3);
                 }

@@ -36,7 +36,7 @@ pub enum TopicError {
 #[derive(Clone)]
 pub struct TopicMaker {
     requests: Vec<TopicRequest>,
-    /// How many requests have succeeded.
+    /// Number of requests that have succeeded.
     completed: usize,
     to: Endpoint,
     started: bool,
@@ -45,7 +45,7 @@ pub struct TopicMaker {
 }
 
 impl TopicMaker {
-    /// Creates these topics, at least one, through this broker.
+    /// Creates a client that creates `topics`, which must not be empty, through the broker at `to`.
     pub fn new(topics: &[Topic], to: Endpoint) -> TopicMaker {
         TopicMaker { requests: topic_requests(topics), completed: 0, to, started: false, done: None }
     }
@@ -68,7 +68,7 @@ impl TopicMaker {
                 frame::encode_request(CREATE_PARTITIONS_VERSION, correlation_id, client_id, &request)
             }
         };
-        frame.expect("a request of its own version")
+        frame.expect("the request can be encoded in its fixed version")
     }
 
     /// Checks the response to the current request.

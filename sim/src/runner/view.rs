@@ -1,4 +1,4 @@
-//! What expectations may look at, taken from the observer and from the nodes themselves.
+//! The state that expectations are evaluated against, taken from the observer and directly from the nodes.
 
 use broker_core::coordinator::group::GroupView;
 use broker_core::event::{PartitionState, TopicPartition};
@@ -13,23 +13,21 @@ use super::stats::ClientStats;
 use crate::scenario::{Expect, ExpectField, Who};
 use crate::world::{ProcState, World};
 
-/// A look at a run between two steps of the world.
+/// A read-only view of a run between two simulation steps.
 pub struct Look<'a> {
-    /// What is known.
     pub player: &'a ScenarioRunner,
-    /// The world as it is.
     pub world: &'a World,
 }
 
 impl Look<'_> {
-    /// The replica of a partition on a broker that runs.
+    /// Returns the host and the replica of a partition on a running broker.
     fn replica(&self, broker: i32, topic: &str, partition: i32) -> Option<(u32, ReplicaView<'_>)> {
         let proc = *self.player.observer.cluster.nodes.get(&broker)?;
         let replica = self.world.node(proc)?.replicas()?.partition(topic, partition)?;
         Some((self.world.host_of(proc), replica))
     }
 
-    /// The end of a replica's log, if its broker runs.
+    /// Returns a replica's log end offset, if its broker is running.
     pub fn log_end(&self, broker: i32, topic: &str, partition: i32) -> Option<i64> {
         Some(self.replica(broker, topic, partition)?.1.log?.log_end_offset())
     }
@@ -40,33 +38,34 @@ impl Look<'_> {
         self.replica(leader, topic, partition)?.1.log
     }
 
-    /// The state of a group, if its coordinator runs.
+    /// Returns a group's state, if its coordinator is running.
     pub fn group_state(&self, group: &str) -> Option<String> {
         self.coordinated(group).map(|known| known.state.to_owned())
     }
 
-    /// Where a consumer's process reads next; 0 before it has begun.
+    /// Returns the position of a consumer process in a partition, or 0 if it has none yet.
     pub fn position(&self, process: &str, topic: &str, partition: i32) -> i64 {
         let client = self.world.proc(process).and_then(|proc| self.world.client(proc));
         let Some(client::Process::Consumer(consumer)) = client else { return 0 };
         consumer.consumer().position(&client::TopicPartition::new(topic, partition)).unwrap_or(0)
     }
 
-    /// Whether a transaction is open in a partition; `None` if it has no running leader.
+    /// Returns whether a partition has an open transaction, or `None` if it has no running leader.
     pub fn open_transactions(&self, topic: &str, partition: i32) -> Option<bool> {
         let leader = self.player.observer.cluster.partitions.get(&(topic.to_owned(), partition))?.leader;
         let (_, replica) = self.replica(leader, topic, partition)?;
         Some(replica.log?.last_stable_offset() < replica.high_watermark)
     }
 
-    /// The transactions that are open in a partition's log: first offset and producer. None without a running leader.
+    /// Returns the first offset and producer id of each open transaction in a partition. Empty without a
+    /// running leader.
     pub fn open_since(&self, topic: &str, partition: i32) -> Vec<(i64, i64)> {
         let state = self.player.observer.cluster.partitions.get(&(topic.to_owned(), partition));
         let log = state.and_then(|state| self.replica(state.leader, topic, partition)?.1.log);
         log.map_or_else(Vec::new, |log| log.open_transactions().collect())
     }
 
-    /// What the log of a partition's leader holds, if it runs.
+    /// Returns the content of the leader's log, if the leader is running.
     pub fn content(&self, topic: &str, partition: i32) -> Option<Content> {
         let leader = self.player.observer.cluster.partitions.get(&(topic.to_owned(), partition))?.leader;
         let log = self.replica(leader, topic, partition)?.1.log?;
@@ -75,7 +74,7 @@ impl Look<'_> {
         Some(Content::of(bytes, log.log_start_offset(), log.log_end_offset(), open))
     }
 
-    /// All record bytes of a replica, segment by segment.
+    /// Returns the concatenated bytes of all log segments of a replica.
     fn log_bytes(&self, broker: i32, topic: &str, partition: i32) -> Option<Vec<u8>> {
         let (host, replica) = self.replica(broker, topic, partition)?;
         let dir = format!("{}/", replica.log?.dir());
@@ -137,7 +136,8 @@ impl View for Look<'_> {
         let Some(proc) = self.world.proc(name) else { return "down".to_owned() };
         match self.world.state(proc) {
             ProcState::Running => match self.world.node(proc) {
-                // Whether a broker is fenced is the controller's word, not its own.
+                // The controller decides whether a broker is fenced, so the broker's own state does not show
+                // it.
                 Some(node) => match node.state() {
                     broker_core::node::NodeState::Starting => "starting",
                     broker_core::node::NodeState::Stopping => "stopping",
@@ -183,7 +183,7 @@ impl View for Look<'_> {
             .collect();
         view.epoch = rafts.iter().map(|(_, r)| r.epoch()).max().unwrap_or(0);
         let leader = rafts.iter().find(|(_, r)| r.is_leader() && r.epoch() == view.epoch);
-        // Without a leader whoever has come furthest knows best; without anybody, the scenario.
+        // Without a leader, use the most advanced controller. If none is running, use the scenario's voters.
         let furthest = leader.or(rafts.iter().max_by_key(|(_, r)| (r.epoch(), r.log_end_offset())));
         view.voters = match furthest {
             Some((_, raft)) => raft.voters().ids().collect(),
@@ -191,7 +191,8 @@ impl View for Look<'_> {
         };
         if let Some((id, raft)) = leader {
             view.leader = Some(*id);
-            // A voter that is down, has another disk or does not follow this leader is as far as its last fetch showed.
+            // For a voter that is down, has a different directory id or does not follow this leader, use the
+            // offset of its last fetch.
             let ends = raft.voter_progress().iter().map(|voter| {
                 let following = rafts.iter().find(|(node, its)| {
                     voter.key.matches(ReplicaKey::new(*node, its.directory_id()))
@@ -223,15 +224,15 @@ impl View for Look<'_> {
 }
 
 impl Look<'_> {
-    /// A group as the broker knows it that coordinates it in the highest epoch.
+    /// Returns a group's state from the coordinator with the highest epoch.
     pub(crate) fn coordinated(&self, group: &str) -> Option<GroupView> {
         let nodes = self.player.observer.cluster.nodes.values().filter_map(|proc| self.world.node(*proc));
         nodes.filter_map(|node| node.group(group)).max_by_key(|(epoch, _)| *epoch).map(|(_, view)| view)
     }
 
-    /// A group; of the fields that take long, only those that are wanted.
+    /// Returns a group's state. Expensive fields are computed only if `needed` accepts their names.
     fn group_with(&self, name: &str, wanted: &dyn Fn(ExpectField) -> bool) -> Result<GroupState, String> {
-        let known = self.coordinated(name).ok_or_else(|| format!("group {name}: no coordinator runs now"))?;
+        let known = self.coordinated(name).ok_or_else(|| format!("group {name}: no coordinator is running"))?;
         let mut group = GroupState {
             state: known.state.to_owned(),
             members: known.members.len(),
@@ -255,7 +256,7 @@ impl Look<'_> {
         Ok(group)
     }
 
-    /// What a group has not read of its clients' topics and of those that it has offsets of.
+    /// Returns a group's total lag on the topics that its clients read or that it has committed offsets for.
     fn lag(&self, group: &str, committed: &SortedMap<TopicPartition, i64>) -> Option<i64> {
         let read = self.player.scenario.topics_of_group(group);
         let mut topics: SortedSet<&str> = read.iter().map(String::as_str).collect();
@@ -272,7 +273,7 @@ impl Look<'_> {
         Some(lag)
     }
 
-    /// The partitions of a topic, as the controller has committed them.
+    /// Returns the committed state of each partition of a topic.
     fn states(&self, topic: &str) -> impl Iterator<Item = (i32, &PartitionState)> {
         let all = self
             .player
@@ -283,7 +284,7 @@ impl Look<'_> {
         all.map(|((_, partition), state)| (*partition, state))
     }
 
-    /// Whether a broker is fenced as far as the controllers (or, without any, the brokers) know.
+    /// Returns true if a broker is fenced in the newest metadata image of any running node.
     fn fenced(&self, name: &str) -> bool {
         let nodes = &self.player.scenario.cluster.nodes;
         let Some(def) = nodes.iter().find(|n| n.name == name && n.broker) else { return false };

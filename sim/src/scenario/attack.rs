@@ -1,30 +1,30 @@
-//! What a hostile client sends.
+//! The kinds of frames that a hostile client sends.
 
-/// What is wrong with a frame.
+/// The defect of a hostile frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Attack {
-    /// Bytes without meaning.
+    /// Random bytes.
     Garbage,
-    /// Its announced size is negative, or larger than what a broker takes.
+    /// The size prefix is negative or exceeds the broker's limit.
     Huge,
-    /// More is announced than ever comes.
+    /// The size prefix announces more bytes than are ever sent.
     Unfinished,
-    /// It ends in the middle of a field.
+    /// The frame ends in the middle of a field.
     Truncated,
-    /// An API or a version that nobody serves, or that nobody serves any more.
+    /// An unknown API, or an unsupported version.
     OldVersion,
-    /// A list that is longer than its frame.
+    /// An array length that exceeds the frame.
     Counts,
-    /// A few of its bits are wrong.
+    /// A few bits are flipped.
     Damaged,
-    /// Well formed, from a client that knows a cluster of long ago: leaders, epochs, sessions, members of the past.
+    /// Well-formed, but with outdated leaders, epochs, sessions and members.
     Stale,
-    /// Well formed, and as large as a broker takes in one piece.
+    /// Well-formed and very large, but within the broker's limit.
     Large,
 }
 
 impl Attack {
-    /// All of them, in the order of the manual.
+    /// All attacks, in the order of the manual.
     pub const ALL: [Attack; 9] = [
         Attack::Garbage,
         Attack::Huge,
@@ -37,7 +37,7 @@ impl Attack {
         Attack::Large,
     ];
 
-    /// Their words in the file.
+    /// Names of all attacks in scenario files.
     pub(super) const WORDS: [&'static str; Attack::ALL.len()] = {
         let mut words = [""; Attack::ALL.len()];
         let mut at = 0;
@@ -48,7 +48,7 @@ impl Attack {
         words
     };
 
-    /// The word in the file.
+    /// Returns the attack's name in scenario files.
     pub const fn word(self) -> &'static str {
         match self {
             Attack::Garbage => "garbage",

@@ -1,4 +1,4 @@
-//! What a scenario is made of before its first step: cluster, topics, clients.
+//! The scenario model: cluster, topics and clients.
 
 use std::sync::Arc;
 
@@ -7,63 +7,59 @@ use wire::sorted::{SortedMap, SortedSet};
 use super::{Attack, Duration, DurationRange, Finally, Step, Swarm};
 use crate::mutants::Mutant;
 
-/// One scenario, with a variant applied, that can be run.
+/// A runnable scenario, with its variant already applied.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Scenario {
-    /// The file's name without `.json`.
+    /// File name without `.json`.
     pub name: String,
-    /// The variant's name.
     pub variant: Option<String>,
-    /// One line that says what happens.
+    /// One-line summary.
     pub title: String,
-    /// The question that it answers, or that its variant answers.
+    /// The question that the scenario or its variant answers.
     pub about: Option<String>,
-    /// The lab sheet, paper or bug that it comes from.
+    /// The lab sheet, paper or bug report that the scenario is based on.
     pub from: Option<String>,
-    /// Brokers and controllers.
     pub cluster: Cluster,
     /// Topics that exist at 0.0 s.
     pub topics: Vec<Topic>,
-    /// Clients, in the order of the file.
+    /// Clients, in file order.
     pub clients: Vec<Client>,
-    /// What happens, in order; steps of other variants are left out.
+    /// Steps in order, without those of other variants.
     pub steps: Vec<Step>,
-    /// The end.
     pub finally: Finally,
-    /// Domain events that some of many runs should reach.
+    /// Domain events that at least one run of a sweep should reach.
     pub sometimes: Vec<String>,
-    /// Longest virtual time of a run.
+    /// Maximum virtual time of a run.
     pub limit: Duration,
-    /// Warnings for people, such as probable typing errors.
+    /// Warnings for the user, such as probable typos.
     pub warnings: Vec<String>,
-    /// What each seed draws for itself.
+    /// Values that each seed draws at random.
     pub swarm: Option<Arc<Swarm>>,
-    /// What a seed drew: places of the file, and values.
+    /// JSON pointer and value of everything that the seed drew.
     pub drawn: Vec<(String, String)>,
 }
 
-/// Brokers and controllers.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Cluster {
-    /// In order of their ids.
+    /// Sorted by id.
     pub nodes: Vec<NodeDef>,
-    /// Settings of every node.
+    /// Settings for all nodes.
     pub config: SortedMap<String, String>,
-    /// The links at the start.
+    /// Initial settings of all links.
     pub network: LinkSettings,
-    /// How long work takes.
+    /// Processing times of the nodes.
     pub host: HostCost,
-    /// Bugs that are switched on.
+    /// Injected bugs that are enabled.
     pub mutants: Vec<Mutant>,
 }
 
 impl Cluster {
-    /// The ids of the brokers, in order.
+    /// Returns the broker ids in ascending order.
     pub fn brokers(&self) -> Vec<i32> {
         self.nodes.iter().filter(|n| n.broker).map(|n| n.id).collect()
     }
 
-    /// The log directories of a node, that of its metadata log included, as its configuration has them.
+    /// Returns a node's configured log directories, including that of the metadata log.
     pub fn log_dirs(&self, node: &NodeDef) -> Vec<String> {
         let setting = |key: &str| node.config.get(key).or_else(|| self.config.get(key)).cloned();
         let dirs = setting("log.dirs").or_else(|| setting("log.dir"));
@@ -73,29 +69,29 @@ impl Cluster {
         dirs
     }
 
-    /// The ids of the controllers, in order.
+    /// Returns the controller ids in ascending order.
     pub fn controllers(&self) -> Vec<i32> {
         self.nodes.iter().filter(|n| n.controller).map(|n| n.id).collect()
     }
 }
 
-/// The log directory of every node, unless `log.dirs` says otherwise.
+/// Default log directory of every node.
 pub const LOG_DIR: &str = "/var/lib/kafka/data";
 
-/// Whether two paths name the same directory.
+/// Returns true if two paths name the same directory.
 pub(crate) fn same_dir(a: &str, b: &str) -> bool {
     a.trim_matches('/') == b.trim_matches('/')
 }
 
-/// Where this is in `cluster.config`, the voters are in the metadata log (KIP-853).
+/// If this key is in `cluster.config`, the quorum is dynamic: its voters are stored in the metadata log
+/// (KIP-853).
 pub const BOOTSTRAP_SERVERS: &str = "controller.quorum.bootstrap.servers";
 
-/// One node.
+/// Definition of a node.
 #[derive(Clone, Debug, PartialEq)]
 pub struct NodeDef {
     /// Role and id: `broker-1`, `controller-101`.
     pub name: String,
-    /// `node.id`
     pub id: i32,
     /// Has the broker role.
     pub broker: bool,
@@ -103,74 +99,68 @@ pub struct NodeDef {
     pub controller: bool,
     /// `broker.rack`
     pub rack: Option<String>,
-    /// Has the controller role and votes when the cluster begins.
+    /// True for a controller that is a voter when the cluster starts.
     pub voter: bool,
-    /// Settings of this node.
+    /// Settings for this node only.
     pub config: SortedMap<String, String>,
 }
 
-/// A link's settings; what is absent stays as it is.
+/// Settings of a link. `None` leaves a setting unchanged.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct LinkSettings {
-    /// Each way.
+    /// One-way latency.
     pub latency: Option<DurationRange>,
     /// Bytes per second.
     pub bandwidth: Option<u64>,
-    /// Share of packets that are retransmitted.
+    /// Fraction of packets that are retransmitted.
     pub loss: Option<f64>,
-    /// A share of messages with another latency.
+    /// Tail latency: a fraction of the messages, and their latency.
     pub tail: Option<(f64, DurationRange)>,
-    /// Extra time for the setup of a new connection.
+    /// Extra time to establish a connection.
     pub connect: Option<DurationRange>,
 }
 
-/// How long work takes on a node and its disk.
+/// Processing times of a node and its disk.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct HostCost {
-    /// A request.
+    /// Time per request.
     pub request: Duration,
-    /// Each KiB of a request.
+    /// Extra time per KiB of a request.
     pub per_kib: Duration,
-    /// A flush.
+    /// Time per fsync.
     pub fsync: DurationRange,
-    /// From start to listening.
+    /// Time from process start until the node is listening.
     pub start: DurationRange,
 }
 
 /// A topic that exists at 0.0 s.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Topic {
-    /// Its name.
     pub name: String,
-    /// How many partitions.
     pub partitions: i32,
-    /// Replicas of each.
+    /// Number of replicas per partition.
     pub replication_factor: i16,
-    /// Replicas of each partition, if the file says which.
+    /// Replicas of each partition, if the file assigns them explicitly.
     pub assignment: Option<Vec<Vec<i32>>>,
-    /// Topic settings.
     pub config: SortedMap<String, String>,
 }
 
-/// A client.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Client {
-    /// Its name; values are `NAME-0`, …
+    /// A producer sends the values `NAME-0`, `NAME-1`, …
     pub name: String,
-    /// Client settings.
     pub config: SortedMap<String, String>,
-    /// Whether a step starts it.
+    /// True if the client does not run until a step starts it.
     pub later: bool,
-    /// The number of processes.
+    /// Number of processes.
     pub instances: u32,
     /// `client.rack`
     pub rack: Option<String>,
-    /// What it does.
     pub kind: ClientKind,
 }
 
 impl Client {
-    /// The names of its processes: its own, or `NAME.1`, `NAME.2`, … if it has several.
+    /// Returns the process names: the client's name, or `NAME.1`, `NAME.2`, … if it has several instances.
     pub fn processes(&self) -> Vec<String> {
         if self.instances == 1 {
             vec![self.name.clone()]
@@ -181,13 +171,15 @@ impl Client {
 }
 
 impl Scenario {
-    /// The names of all producer processes, in the order of the file: what values are recognised by.
+    /// Returns the names of all producer processes in file order. They identify the origin of a record's
+    /// value.
     pub fn producer_names(&self) -> Vec<String> {
         let produces = |c: &&Client| matches!(c.kind, ClientKind::Producer { .. });
         self.clients.iter().filter(produces).flat_map(Client::processes).collect()
     }
 
-    /// How many keys each producer's messages have, in the same order; 0: none.
+    /// Returns the number of distinct keys of each producer, in the order of [`producer_names`]; 0 means no
+    /// keys.
     pub fn producer_keys(&self) -> Vec<u64> {
         let keys = |c: &Client| match c.kind {
             ClientKind::Producer { keys, .. } => vec![keys; c.processes().len()],
@@ -196,7 +188,7 @@ impl Scenario {
         self.clients.iter().flat_map(keys).collect()
     }
 
-    /// The topics that the clients of a group read.
+    /// Returns the topics that the clients of a group read.
     pub fn topics_of_group(&self, group: &str) -> SortedSet<String> {
         let mut topics = SortedSet::new();
         for client in &self.clients {
@@ -214,98 +206,90 @@ impl Scenario {
     }
 }
 
-/// What a client does.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ClientKind {
-    /// Sends.
+    /// Sends messages at a constant rate.
     Producer {
-        /// Where.
         topic: String,
         /// Messages per second.
         rate: f64,
-        /// The number of messages; then it flushes and stays idle.
+        /// Number of messages to send, after which the producer flushes and stays idle.
         count: Option<u64>,
-        /// Distinct keys; 0: none.
+        /// Number of distinct keys; 0 means no keys.
         keys: u64,
-        /// Bytes of a value.
+        /// Size of a value, in bytes.
         size: u32,
-        /// Always this partition.
+        /// Fixed partition for all messages.
         partition: Option<i32>,
     },
-    /// Reads.
+    /// Reads messages, in a group or from assigned partitions.
     Consumer {
-        /// With a group.
+        /// Topics to subscribe to; requires `group`.
         topics: Vec<String>,
-        /// The group.
         group: Option<String>,
-        /// Assigned partitions.
+        /// Manually assigned partitions.
         partitions: Vec<(String, i32)>,
-        /// Where an assigned consumer begins.
+        /// Start position in manually assigned partitions.
         from: From,
-        /// Time per record.
+        /// Processing time per record.
         processing: Duration,
-        /// When offsets are committed.
         commit: Commit,
     },
-    /// Consumes, transforms, produces.
+    /// Runs a consume-transform-produce loop.
     Transactional {
-        /// Reads this topic.
+        /// Input topic.
         from: String,
-        /// Writes this topic.
+        /// Output topic.
         to: String,
-        /// Its group.
         group: String,
-        /// Records in a transaction.
+        /// Number of records per transaction.
         transaction_size: u32,
-        /// Every Nth transaction is aborted; 0: none.
+        /// Every Nth transaction is aborted; 0 means never.
         abort_every: u32,
-        /// Time per record.
+        /// Processing time per record.
         processing: Duration,
     },
     /// Runs a command repeatedly.
     Admin {
-        /// The pause.
+        /// Pause between runs of the command.
         every: DurationRange,
-        /// The command line.
         command: String,
-        /// The same, split.
+        /// `command`, split into arguments.
         words: Vec<String>,
     },
     /// Sends invalid requests.
     Hostile {
         /// Frames per second.
         rate: f64,
-        /// The number of frames; then it sends nothing more.
+        /// Number of frames to send, after which the client stays idle.
         count: Option<u64>,
-        /// The nodes that it sends to.
         targets: Vec<String>,
-        /// What it sends; everything if empty.
+        /// Attacks to choose from; empty means all.
         sends: Vec<Attack>,
     },
 }
 
-/// Where an assigned consumer begins.
+/// Start position of a consumer with manually assigned partitions.
 #[derive(Clone, Debug, PartialEq)]
 pub enum From {
-    /// As `auto.offset.reset` says.
+    /// According to `auto.offset.reset`.
     Reset,
-    /// At the log start.
+    /// At the log start offset.
     Beginning,
-    /// At the end.
+    /// At the end of the log.
     End,
-    /// At these offsets, by partition; others as `auto.offset.reset` says.
+    /// At the given offsets. Other partitions use `auto.offset.reset`.
     Offsets(SortedMap<(String, i32), i64>),
 }
 
-/// When offsets are committed.
+/// Commit mode of a consumer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Commit {
-    /// Every auto.commit.interval.ms.
+    /// Every `auto.commit.interval.ms`.
     Auto,
     /// Before a poll's records are processed.
     Before,
-    /// After they are.
+    /// After a poll's records are processed.
     After,
-    /// Never.
     None,
 }

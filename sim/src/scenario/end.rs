@@ -1,4 +1,4 @@
-//! The end of a scenario: what is done after the last step, and what must hold then.
+//! The `finally` section: the actions after the last step, and the conditions that must hold then.
 
 use super::names::Names;
 use super::shape::{Object, ObjectId, Shape, opt, req};
@@ -7,34 +7,32 @@ use super::verbs::expect::{self, EXPECT_SHAPE};
 use super::{Duration, Expect, read};
 use crate::problem::Problem;
 
-/// What is done after the last step, and what must hold then.
+/// The `finally` section of a scenario.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Finally {
-    /// What the checkers must find; absent: nothing promised may be broken.
+    /// Violations that the checkers must find. If `None`, no guarantee may be violated.
     pub violations: Option<WantedViolations>,
-    /// Holds after everything.
+    /// Expectations for the very end of the run.
     pub expect: Vec<Expect>,
-    /// How long consumers may take to catch up.
+    /// Maximum time for consumers to catch up.
     pub within: Duration,
-    /// Start, heal and repair everything first.
+    /// If true, all nodes are started and all faults are healed first.
     pub restore: bool,
 }
 
-/// What the checkers must find.
+/// Violations that the checkers must find.
 #[derive(Clone, Debug, PartialEq)]
 pub enum WantedViolations {
     /// Exactly these.
     Exactly(Vec<WantedViolation>),
-    /// At least the first, none of the second.
+    /// All of the first list, and none of the second.
     HasLacks(Vec<WantedViolation>, Vec<WantedViolation>),
 }
 
-/// A checker's name, perhaps on one topic.
+/// An expected violation: a checker's name, optionally restricted to one topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WantedViolation {
-    /// The checker.
     pub name: String,
-    /// The topic.
     pub topic: Option<String>,
 }
 
@@ -44,10 +42,10 @@ const VIOLATION: Shape = Shape::Either(
         Shape::Object(&Object {
             id: ObjectId::Violation,
             name: "a violation",
-            doc: "A violation that a checker found. With topic, only on that topic.",
+            doc: "A violation reported by a checker, optionally restricted to one topic.",
             fields: &[
                 req("name", Shape::Text, "The name of the checker."),
-                opt("topic", Shape::Text, "The topic."),
+                opt("topic", Shape::Text, "Match only violations on this topic."),
             ],
         }),
     ],
@@ -69,23 +67,23 @@ pub(super) const FINALLY: Shape = Shape::Object(&Object {
                         name: "violations",
                         doc: "Violations that must be found, and violations that must not.",
                         fields: &[
-                            opt("has", Shape::List(&VIOLATION), "At least these."),
-                            opt("lacks", Shape::List(&VIOLATION), "None of these."),
+                            opt("has", Shape::List(&VIOLATION), "Violations that must be found. Others may be found too."),
+                            opt("lacks", Shape::List(&VIOLATION), "Violations that must not be found."),
                         ],
                     }),
                 ],
                 "a list of checkers' names, or { \"has\": […], \"lacks\": […] }",
             ),
-            "The checkers must find exactly these violations, excused or not. Default: any that are \
-             excused.",
+            "The checkers must find exactly these violations, exempt or not. Default: any that are \
+             exempt.",
         ),
         opt(
             "expect",
             Shape::Either(&[EXPECT_SHAPE, Shape::List(&EXPECT_SHAPE)], "an expectation or a list of them"),
-            "What must hold at the very end.",
+            "Expectations that must hold at the very end.",
         ),
-        opt("within", Shape::Duration, "The longest time for consumers to catch up. Default: 60s."),
-        opt("restore", Shape::Bool, "true: first start all nodes and end all faults. Default: false."),
+        opt("within", Shape::Duration, "Maximum time for consumers to catch up. Default: 60s."),
+        opt("restore", Shape::Bool, "If true, all nodes are started and all faults are healed first. Default: false."),
     ],
 });
 

@@ -1,4 +1,4 @@
-//! The tables of the scenario format: every key of every object, with what it means.
+//! The schema of the scenario format: every key of every object, with its documentation.
 
 use serde_json::{Map, Value, json};
 
@@ -12,23 +12,23 @@ const NAMES: Shape = Shape::List(&Shape::Text);
 const CONFIG: Shape = Shape::Map(&Shape::Scalar);
 const IDS: Shape = Shape::List(&Shape::Int(0, 1_000_000));
 
-/// A scenario file.
+/// Schema of a scenario file.
 pub const SCENARIO: Shape = Shape::Object(&Object {
     id: ObjectId::Scenario,
     name: "a scenario",
     doc: "A cluster, its topics and clients, and what happens to them.",
     fields: &[
         opt("$schema", Shape::Text, "The JSON Schema of this format, for editors."),
-        req("title", Shape::Text, "What happens, in one line."),
+        req("title", Shape::Text, "A one-line summary."),
         opt("about", Shape::Text, "The question that the scenario answers."),
         opt("from", Shape::Text, "The source: a lab sheet, a paper or a bug."),
         req("cluster", CLUSTER, "The brokers and controllers."),
         opt("topics", Shape::List(&TOPIC), "Topics that exist from the start."),
         opt("clients", Shape::Map(&CLIENT), "The clients, by name."),
         req("steps", Shape::List(&STEP), "The steps, in order."),
-        opt("finally", FINALLY, "What must hold at the end."),
-        opt("variants", Shape::Map(&VARIANT), "Versions of this scenario with one thing changed, by name."),
-        opt("limit", Shape::Duration, "The longest virtual time of a run. Default: 1h."),
+        opt("finally", FINALLY, "Conditions that must hold at the end of the run."),
+        opt("variants", Shape::Map(&VARIANT), "Named variations of this scenario, each with one thing changed."),
+        opt("limit", Shape::Duration, "Maximum virtual time of a run. Default: 1h."),
         opt(
             "sometimes",
             NAMES,
@@ -40,7 +40,7 @@ pub const SCENARIO: Shape = Shape::Object(&Object {
                 &[Shape::List(&Shape::Json), Shape::Text],
                 "values to draw from such as [1, 3, 5], or a range of whole numbers such as \"3..5\"",
             )),
-            "Places in this file, as JSON pointers, and the values for each. Every seed draws one value.",
+            "Maps JSON pointers into this file to possible values. Each seed draws one value per pointer.",
         ),
     ],
 });
@@ -56,7 +56,7 @@ const CLUSTER: Shape = Shape::Object(&Object {
                 &[Shape::Int(1, 1000), IDS, Shape::Map(&NODE)],
                 "a count, a list of ids, or an object by id",
             ),
-            "The brokers. An object by id can set the rack and config of each one.",
+            "The brokers. Use an object keyed by id to set the rack and config of each one.",
         ),
         opt(
             "controllers",
@@ -67,12 +67,12 @@ const CLUSTER: Shape = Shape::Object(&Object {
             "The controllers. \"combined\" gives every broker both roles. Default: 1.",
         ),
         opt("config", CONFIG, "Kafka settings for every node."),
-        opt("network", NETWORK, "The state of all links at the start."),
-        opt("host", HOST, "How long work takes on a node and its disk."),
+        opt("network", NETWORK, "Initial settings of all network links."),
+        opt("host", HOST, "Processing times of the nodes and their disks."),
         opt(
             "mutants",
             NAMES,
-            "Known bugs to switch on in all nodes and clients. docs/mutants.md lists them.",
+            "Known bugs to enable in all nodes and clients. docs/mutants.md lists them.",
         ),
     ],
 });
@@ -86,7 +86,7 @@ const NODE: Shape = Shape::Object(&Object {
         opt(
             "voter",
             Shape::Bool,
-            "false: this controller is not a voter when the cluster starts. Default: true.",
+            "If false, this controller is not a voter when the cluster starts. Default: true.",
         ),
         opt("config", CONFIG, "Kafka settings for this node."),
     ],
@@ -97,10 +97,10 @@ const NETWORK: Shape = Shape::Object(&Object {
     name: "a network",
     doc: "These settings apply to every link, in each direction.",
     fields: &[
-        opt("latency", Shape::DurationRange, "Latency in one direction. Default: 200us..600us."),
+        opt("latency", Shape::DurationRange, "One-way latency. Default: 200us..600us."),
         opt("bandwidth", Shape::Bandwidth, "Bandwidth from one host to another. Default: unlimited."),
-        opt("loss", Shape::Share, "Share of packets that are lost and sent again. Default: 0."),
-        opt("tail", TAIL, "Another latency for a share of the messages."),
+        opt("loss", Shape::Share, "Fraction of packets that are lost and retransmitted. Default: 0."),
+        opt("tail", TAIL, "Tail latency: a different latency for a fraction of the messages."),
         opt("connect", Shape::DurationRange, "Extra time for connection setup. Default: none."),
     ],
 });
@@ -108,7 +108,7 @@ const NETWORK: Shape = Shape::Object(&Object {
 const HOST: Shape = Shape::Object(&Object {
     id: ObjectId::Host,
     name: "a host",
-    doc: "How long work takes.",
+    doc: "Processing times of a node and its disk.",
     fields: &[
         opt("request", Shape::Duration, "Time to handle a request. Default: 10us."),
         opt("per_kib", Shape::Duration, "Extra time for each KiB of a request. Default: 1us."),
@@ -130,18 +130,18 @@ const TOPIC: Shape = Shape::Object(&Object {
         opt(
             "partitions",
             Shape::Int(1, 100_000),
-            "Number of partitions. Default: num.partitions of the cluster, else 1.",
+            "Number of partitions. Default: num.partitions of the cluster, or 1.",
         ),
         opt(
             "replication_factor",
             Shape::Int(1, 1000),
             "Number of replicas of each partition. Default: default.replication.factor of the cluster, \
-             else 1.",
+             or 1.",
         ),
         opt(
             "assignment",
             Shape::List(&IDS),
-            "For each partition, the brokers with its replicas. The first one is the preferred leader.",
+            "For each partition, the ids of the brokers that hold its replicas. The first one is the preferred leader.",
         ),
         opt("config", CONFIG, "Kafka settings for this topic."),
     ],
@@ -160,10 +160,10 @@ const CLIENT: Shape = Shape::Object(&Object {
     ],
 });
 
-/// The kinds of clients.
+/// Keys that select the kind of a client.
 pub const CLIENT_KINDS: [&str; 5] = ["producer", "consumer", "transactional", "admin", "hostile"];
 
-/// Keys that people look for where they mean nothing: the object, the key, and why it is not there.
+/// Hints for keys that users tend to put where they have no meaning: object name, key and explanation.
 pub const ELSEWHERE: [(ObjectId, &str, &str); 2] = [
     (ObjectId::Producer, "rack", "Kafka's producers have no rack: client.rack is a setting of consumers"),
     (ObjectId::AdminClient, "rack", "Kafka's tools have no rack: client.rack is a setting of consumers"),
@@ -174,7 +174,7 @@ const COMMON: [Field; 4] = [
     opt(
         "start",
         Shape::Words(&["now", "later"]),
-        "\"later\": not running until a step starts it. Default: \"now\".",
+        "\"later\": the client does not run until a step starts it. Default: \"now\".",
     ),
     opt(
         "instances",
@@ -197,15 +197,15 @@ const PRODUCER: Shape = Shape::Object(&Object {
         opt(
             "count",
             Shape::Int(0, i64::MAX),
-            "Number of messages. Then the producer flushes and stays idle. Default: no limit.",
+            "Number of messages to send, after which the producer flushes and stays idle. Default: no limit.",
         ),
         opt(
             "keys",
             Shape::Int(0, 1_000_000_000),
-            "Number of different keys: k0, k1, … in turn. Default: 0, messages without a key.",
+            "Number of distinct keys, used in turn: k0, k1, … Default: 0, which means no keys.",
         ),
         opt("size", Shape::Size, "Size of a value. Default: 100 bytes."),
-        opt("partition", Shape::Int(0, 100_000), "Send everything to this partition."),
+        opt("partition", Shape::Int(0, 100_000), "Send all messages to this partition."),
     ],
 });
 
@@ -235,8 +235,8 @@ const CONSUMER: Shape = Shape::Object(&Object {
                 &[Shape::Words(&["beginning", "end"]), Shape::Map(&Shape::Int(0, i64::MAX))],
                 "\"beginning\", \"end\", or offsets by partition",
             ),
-            "Where a consumer with partitions starts to read. Default: at its group's committed offsets, else \
-             as auto.offset.reset says.",
+            "Where a consumer with partitions starts to read. Default: at its group's committed offsets, or else \
+             according to auto.offset.reset.",
         ),
         opt("processing", Shape::Duration, "Time to process a record. Default: 0s."),
         opt(
@@ -251,7 +251,7 @@ const CONSUMER: Shape = Shape::Object(&Object {
 const TRANSACTIONAL: Shape = Shape::Object(&Object {
     id: ObjectId::TransactionalClient,
     name: "a transactional client",
-    doc: "It has a producer and a consumer. Each setting in config goes to the one that has it, or to \
+    doc: "Combines a consumer and a producer. Each setting in config applies to the one that supports it, or to \
           both.",
     fields: &[
         COMMON[0],
@@ -262,7 +262,7 @@ const TRANSACTIONAL: Shape = Shape::Object(&Object {
         req("to", Shape::Text, "The topic to write to."),
         req("group", Shape::Text, "The id of its consumer group."),
         opt("transaction_size", Shape::Int(1, 1_000_000), "Number of records in a transaction. Default: 1."),
-        opt("abort_every", Shape::Int(0, 1_000_000), "Abort every Nth transaction. Default: 0, never."),
+        opt("abort_every", Shape::Int(0, 1_000_000), "Abort every Nth transaction. Default: 0, which means never."),
         opt("processing", Shape::Duration, "Time to process a record. Default: 0s."),
     ],
 });
@@ -283,7 +283,7 @@ const ADMIN: Shape = Shape::Object(&Object {
 const HOSTILE: Shape = Shape::Object(&Object {
     id: ObjectId::HostileClient,
     name: "a hostile client",
-    doc: "Sends damaged, huge, outdated and meaningless frames, drawn from the seed.",
+    doc: "Sends corrupt, oversized, outdated and random frames, generated from the seed.",
     fields: &[
         COMMON[1],
         COMMON[2],
@@ -291,7 +291,7 @@ const HOSTILE: Shape = Shape::Object(&Object {
         opt(
             "count",
             Shape::Int(0, i64::MAX),
-            "Number of frames. Then the client sends nothing more. Default: no limit.",
+            "Number of frames to send, after which the client stays idle. Default: no limit.",
         ),
         opt(
             "targets",
@@ -315,12 +315,12 @@ const VARIANT: Shape = Shape::Object(&Object {
     doc: "The same scenario with one thing changed.",
     fields: &[
         opt("about", Shape::Text, "What is different, and why."),
-        opt("set", Shape::Map(&Shape::Json), "New values for places in this file, by JSON pointer."),
-        opt("finally", FINALLY, "Replaces finally of the scenario."),
+        opt("set", Shape::Map(&Shape::Json), "Maps JSON pointers into this file to their new values."),
+        opt("finally", FINALLY, "Replaces the scenario's finally."),
     ],
 });
 
-/// The JSON Schema (draft-07) of scenario files.
+/// Returns the JSON Schema (draft-07) of scenario files.
 pub fn schema() -> Value {
     let mut definitions = Map::new();
     let root = SCENARIO.schema(&mut definitions);

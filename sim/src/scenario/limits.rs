@@ -11,10 +11,10 @@ use crate::problem::Problem;
 /// A topic that a broker creates in one request when a client first needs a coordinator.
 struct InternalTopic {
     name: &'static str,
-    /// The setting for its number of partitions.
+    /// Name of the setting for the number of partitions.
     setting: &'static str,
-    /// The records beside those of the partitions: the topic, its settings, and the ClearElrRecord that
-    /// `min.insync.replicas` causes.
+    /// Number of records besides those of the partitions: the topic, its settings, and the ClearElrRecord
+    /// that `min.insync.replicas` causes.
     other_records: usize,
     is_needed_by: fn(&ClientKind) -> bool,
 }

@@ -1,13 +1,14 @@
-//! Explains why a text is not JSON: text pasted from a document, or backslashes in paths and patterns.
+//! Hints for JSON syntax errors with common causes: text pasted from a document, and backslashes in paths and
+//! patterns.
 
 use jsonc_parser::errors::{ParseError, ParseErrorKind};
 
 use crate::problem::Problem;
 
-/// Quotation marks that text programs put in place of the straight ones.
+/// Typographic quotation marks that word processors substitute for straight ones.
 const CURLY: &[char] = &['“', '”', '„', '‟', '«', '»', '″', '‘', '’', '‚', '‛', '′', '＂'];
 
-/// The problem that a parser's error stands for.
+/// Converts a JSON parse error to a diagnostic with a hint.
 pub(super) fn problem(text: &str, error: &ParseError) -> Problem {
     let span = error.range().start..error.range().end.max(error.range().start);
     let here = text.get(span.start..).unwrap_or_default();
@@ -32,7 +33,7 @@ pub(super) fn problem(text: &str, error: &ParseError) -> Problem {
     let mut chars = words.chars();
     let first: String = chars.next().into_iter().flat_map(char::to_lowercase).collect();
     let problem = Problem::new(span.clone(), format!("not JSON: {first}{}", chars.as_str()));
-    // A text that a curly mark should have ended runs on to the next straight one.
+    // A string that was closed with a typographic quotation mark extends to the next straight one.
     let line = text.get(..span.start).unwrap_or_default().rsplit('\n').next().unwrap_or_default();
     match line.chars().rfind(|c| CURLY.contains(c) && !"‘’′".contains(*c)) {
         Some(mark) => {
@@ -42,9 +43,9 @@ pub(super) fn problem(text: &str, error: &ParseError) -> Problem {
     }
 }
 
-const STRAIGHT: &str = "JSON takes only the straight quotation mark \"; word processors replace it";
+const STRAIGHT: &str = "JSON accepts only the straight quotation mark \"; word processors replace it";
 
-/// A backslash before a character that it does not belong to.
+/// Builds the diagnostic for an invalid escape sequence.
 fn escape(at: usize, escaped: char, error: &ParseError) -> Problem {
     let span = at..at + 1 + escaped.len_utf8();
     if escaped == 'u' {

@@ -1,7 +1,8 @@
-//! Scenario files: reading, checking, and the types that a run works with.
+//! Scenario files: parsing, validation, and the model that a run uses.
 //!
-//! [`load`] reads a file; what is wrong with it is told with file, line, column, what stands there, what was expected
-//! and the nearest known word, before anything runs. [`Sheet::variant`] gives the sheet with a variant applied.
+//! [`load`] reads and validates a file before anything runs. An error gives the file, line and column, what
+//! was found, what was expected, and the most similar valid word. `ScenarioFile::variant` then returns the
+//! scenario with a variant applied.
 
 mod attack;
 mod build;

@@ -1,4 +1,4 @@
-//! Nodes, clients and hosts in a scenario file: what may stand for one, and the names that are known.
+//! References to nodes, clients and hosts in a scenario file, and the names that are in scope.
 
 use std::ops::Range;
 
@@ -13,17 +13,18 @@ use super::values::partition_of;
 use super::{Client, Cluster, Topic};
 use crate::problem::Problem;
 
-/// Where commands and the final reader run.
+/// The host on which commands and the final reader run.
 pub const LAB: &str = "lab";
 
-/// A node, client or host that a step names.
+/// The node, client or host that a step applies to.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Who {
-    /// A node, a client, an instance, a name kept with `as`, `brokers`, `controllers`, `lab`, `rest`.
+    /// A node, a client, an instance, an alias defined with `as`, or one of `brokers`, `controllers`, `lab`
+    /// and `rest`.
     Name(String),
     /// The leader of a partition.
     LeaderOf(String, i32),
-    /// The first replica in assignment order that does not lead.
+    /// The first replica, in assignment order, that is not the leader.
     FollowerOf(String, i32),
     /// The coordinator of a group or a transactional id.
     CoordinatorOf(String),
@@ -46,7 +47,7 @@ impl std::fmt::Display for Who {
 const REF: Object = Object {
     id: ObjectId::NodeReference,
     name: "a node reference",
-    doc: "Stands for the node that has this role when the step begins.",
+    doc: "Refers to the node that has this role when the step starts.",
     fields: &[
         opt("leader_of", Shape::Text, "The leader of a partition such as purchases-0."),
         opt(
@@ -59,7 +60,7 @@ const REF: Object = Object {
     ],
 };
 
-/// A node by its role.
+/// Schema of a reference to a node by its role.
 pub(super) const REFERENCE: Shape = Shape::Object(&REF);
 pub(super) const WHO: Shape = Shape::Either(
     &[Shape::Text, REFERENCE],
@@ -73,11 +74,11 @@ pub(super) const WHOM: Shape = Shape::Either(
 
 pub(super) const SIDE: Shape = WHOM;
 
-/// Words that mean something else than a process of the file.
+/// Names that a process of the scenario cannot have.
 pub(super) const RESERVED: [&str; 9] =
     ["brokers", "controllers", LAB, "rest", "all", "everything", "none", "topic-maker", "final-reader"];
 
-/// Names that are known while steps are read.
+/// The names in scope while the steps are parsed.
 pub(super) struct Names<'a> {
     pub nodes: Vec<String>,
     pub clients: Vec<String>,
@@ -85,16 +86,16 @@ pub(super) struct Names<'a> {
     pub kept: SortedSet<String>,
     pub background: SortedSet<String>,
     pub snapshots: SortedSet<String>,
-    /// Every node's log directories.
+    /// Log directories of each node.
     pub log_dirs: Vec<(String, Vec<String>)>,
-    /// The line breaks of the file, in order.
+    /// Byte offsets of the file's line breaks, in ascending order.
     pub breaks: Vec<usize>,
     pub variants: &'a [String],
     pub warnings: Vec<String>,
 }
 
 impl<'a> Names<'a> {
-    /// What is known before the first step of a file with this text.
+    /// Creates the scope for the first step of the file `text`.
     pub(super) fn new(
         cluster: &Cluster,
         topics: &[Topic],
@@ -119,8 +120,8 @@ impl<'a> Names<'a> {
         }
     }
 
-    /// Somebody names a topic: one that no topic can have is a problem, a near miss a warning, since a command may make
-    /// it.
+    /// Checks a reference to a topic. An illegal name is an error. An undeclared name that resembles a
+    /// declared one is only a warning, since a command may create the topic.
     pub(super) fn topic_used(&mut self, topic: &str, span: &Range<usize>) -> Result<(), Problem> {
         if self.topics.iter().any(|t| t == topic) {
             return Ok(());
@@ -142,7 +143,7 @@ impl<'a> Names<'a> {
         Ok(())
     }
 
-    /// The line of the file in which a byte stands.
+    /// Returns the line number of a byte offset.
     pub(super) fn line(&self, at: usize) -> usize {
         self.breaks.partition_point(|line_break| *line_break < at) + 1
     }
@@ -198,7 +199,7 @@ pub(super) fn whom(tree: &Tree, names: &mut Names<'_>) -> Result<Vec<Who>, Probl
     Ok(all)
 }
 
-/// A client has no disk and no power of its own.
+/// Rejects clients, which have no disk or power supply of their own.
 pub(super) fn only_nodes(all: Vec<Who>, tree: &Tree, names: &Names<'_>) -> Result<Vec<Who>, Problem> {
     for who in &all {
         if let Who::Name(name) = who
@@ -215,7 +216,7 @@ pub(super) fn one_node(tree: &Tree, names: &mut Names<'_>) -> Result<Who, Proble
     Ok(only_nodes(vec![who(tree, names)?], tree, names)?.remove(0))
 }
 
-/// One side of a cut or a link: `lab` and `rest` are known there too.
+/// Parses one side of a cut or a link, where `lab` and `rest` are also valid.
 pub(super) fn side(tree: &Tree, names: &mut Names<'_>) -> Result<Vec<Who>, Problem> {
     tree.one_or_many()
         .iter()
@@ -226,7 +227,7 @@ pub(super) fn side(tree: &Tree, names: &mut Names<'_>) -> Result<Vec<Who>, Probl
         .collect()
 }
 
-/// Nothing lies between a host and itself.
+/// Rejects a link between a host and itself.
 pub(super) fn not_itself(a: &[Who], b: &[Who], tree: &Tree) -> Result<(), Problem> {
     let groups = ["brokers", "controllers", "rest"];
     match (a, b) {

@@ -1,13 +1,13 @@
-//! The nearest known word to a mistyped one, as a refusal tells it.
+//! Suggests the most similar valid word for a mistyped one.
 
 pub use wire::nearest::nearest;
 
-/// `did you mean "x"?`, or all known words if none is near and they are few.
+/// Returns `did you mean "x"?` or, if no word is similar and there are only a few, a list of all valid words.
 pub fn suggestion(word: &str, known: &[&str]) -> Option<String> {
     if let Some(near) = nearest(word, known.iter().copied()) {
         return Some(format!("did you mean \"{near}\"?"));
     }
-    (!known.is_empty() && known.len() <= 24).then(|| format!("known here: {}", known.join(", ")))
+    (!known.is_empty() && known.len() <= 24).then(|| format!("valid values: {}", known.join(", ")))
 }
 
 #[cfg(test)]
@@ -17,6 +17,6 @@ mod tests {
     #[test]
     fn near_and_far() {
         assert_eq!(suggestion("kil", &["kill", "stop"]).unwrap(), "did you mean \"kill\"?");
-        assert_eq!(suggestion("elephant", &["kill", "stop"]).unwrap(), "known here: kill, stop");
+        assert_eq!(suggestion("elephant", &["kill", "stop"]).unwrap(), "valid values: kill, stop");
     }
 }

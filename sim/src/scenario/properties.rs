@@ -1,4 +1,4 @@
-//! What a node's `server.properties` would hold.
+//! Generates the equivalent of a node's `server.properties`.
 
 use wire::sorted::SortedMap;
 
@@ -10,7 +10,7 @@ pub const BROKER_PORT: u16 = 9092;
 pub const CONTROLLER_PORT: u16 = 9093;
 const AUTO_JOIN: &str = "controller.quorum.auto.join.enable";
 
-/// What the node's `server.properties` would hold.
+/// Returns the settings that the node's `server.properties` would contain.
 pub fn node_config(scenario: &Scenario, node: &NodeDef) -> SortedMap<String, String> {
     let cluster = &scenario.cluster;
     let voters: Vec<String> = cluster
@@ -47,7 +47,7 @@ pub fn node_config(scenario: &Scenario, node: &NodeDef) -> SortedMap<String, Str
     if let Some(rack) = &node.rack {
         config.insert("broker.rack".to_owned(), rack.clone());
     }
-    // What all nodes are told, but only controllers take.
+    // The cluster-wide auto-join setting applies only to controllers.
     let shared = cluster.config.iter().filter(|(key, _)| node.controller || *key != AUTO_JOIN);
     let given: SortedMap<&String, &String> = shared.chain(&node.config).collect();
     if given.contains_key(&"log.dir".to_owned()) {
@@ -55,7 +55,7 @@ pub fn node_config(scenario: &Scenario, node: &NodeDef) -> SortedMap<String, Str
     }
     for (key, value) in given {
         let value = match key.as_str() {
-            // Kafka asks its host for the name that is left out.
+            // Kafka substitutes the local host name for an empty one.
             "listeners" | "advertised.listeners" => value.replace("://:", &format!("://{}:", node.name)),
             _ => value.clone(),
         };

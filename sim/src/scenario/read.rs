@@ -1,5 +1,5 @@
-//! Values of a file as types. A file is checked against the tables first, which know best what was expected; what would
-//! not fit here all the same is a problem with its place, and never a panic.
+//! Converts the values of a file to typed values. The schema check runs first and gives the best messages. A
+//! value that still does not fit yields a diagnostic, never a panic.
 
 use super::shape::Shape;
 use super::tree::Tree;
@@ -7,14 +7,14 @@ use super::units::{self, Duration, DurationRange};
 use crate::problem::Problem;
 
 impl Tree {
-    /// The value of a key that must be there.
+    /// Returns the value of a required key.
     pub(super) fn need(&self, key: &str) -> Result<&Tree, Problem> {
         let missing =
-            || Problem::new(self.span.start..self.span.start + 1, format!("this needs the key \"{key}\""));
+            || Problem::new(self.span.start..self.span.start + 1, format!("this object needs the key \"{key}\""));
         self.field(key).ok_or_else(missing)
     }
 
-    /// The value of a key that may be left out.
+    /// Parses the value of an optional key.
     pub(super) fn maybe<'t, T>(
         &'t self,
         key: &str,
@@ -24,54 +24,52 @@ impl Tree {
     }
 }
 
-/// A text.
 pub(super) fn text(tree: &Tree) -> Result<&str, Problem> {
     tree.text().ok_or_else(|| Shape::Text.refuse(tree))
 }
 
-/// A text, kept.
 pub(super) fn string(tree: &Tree) -> Result<String, Problem> {
     text(tree).map(str::to_owned)
 }
 
-/// A text that is sent in requests. Kafka's protocol has room for 32,767 bytes, and clients make longer names of some.
+/// Parses a string that is sent in requests. Kafka's protocol allows 32,767 bytes, and clients derive longer
+/// names from some strings.
 pub(super) fn sendable(tree: &Tree) -> Result<String, Problem> {
     const MOST: usize = 32_700;
     let text = super::values::scalar_of(tree);
     if text.len() <= MOST {
         return Ok(text);
     }
-    let why = format!("found a text of {} bytes, expected at most {MOST}", text.len());
-    Err(Problem::new(tree.span.clone(), why).help("shorten it: Kafka's protocol has no room for it"))
+    let why = format!("found a string of {} bytes, expected at most {MOST}", text.len());
+    Err(Problem::new(tree.span.clone(), why).help("shorten it: Kafka's protocol limits the length of strings"))
 }
 
-/// A whole number that its type holds.
+/// Parses an integer that fits in `T`.
 pub(super) fn whole<T: TryFrom<i64>>(tree: &Tree) -> Result<T, Problem> {
     let number = tree.integer().and_then(|n| T::try_from(n).ok());
     number.ok_or_else(|| Shape::Int(0, i64::MAX).refuse(tree))
 }
 
-/// A duration.
 pub(super) fn duration(tree: &Tree) -> Result<Duration, Problem> {
     with_unit(tree, Shape::Duration, units::duration)
 }
 
-/// A duration, or a range of them.
+/// Parses a duration or a range of durations.
 pub(super) fn durations(tree: &Tree) -> Result<DurationRange, Problem> {
     with_unit(tree, Shape::DurationRange, units::duration_range)
 }
 
-/// So much in a second.
+/// Parses a rate, in events per second.
 pub(super) fn rate(tree: &Tree) -> Result<f64, Problem> {
     with_unit(tree, Shape::Rate, units::rate)
 }
 
-/// Bytes in a second.
+/// Parses a bandwidth, in bytes per second.
 pub(super) fn bandwidth(tree: &Tree) -> Result<u64, Problem> {
     with_unit(tree, Shape::Bandwidth, units::bandwidth)
 }
 
-/// Bytes, with or without a unit.
+/// Parses a size in bytes, with or without a unit.
 pub(super) fn size(tree: &Tree) -> Result<u64, Problem> {
     match tree.integer() {
         Some(_) => whole(tree),
@@ -79,7 +77,7 @@ pub(super) fn size(tree: &Tree) -> Result<u64, Problem> {
     }
 }
 
-/// A share from 0 to 1.
+/// Parses a fraction from 0 to 1.
 pub(super) fn share(tree: &Tree) -> Result<f64, Problem> {
     let share = tree.number().and_then(|n| n.parse().ok());
     share.ok_or_else(|| Shape::Share.refuse(tree))

@@ -1,4 +1,4 @@
-//! The scenario format as a page to look things up in: the tables from which files are checked, in Markdown.
+//! Renders the schema of the scenario format as a Markdown reference page.
 
 use std::fmt::Write as _;
 
@@ -12,7 +12,7 @@ Every key of a scenario file. `highwater schema --markdown` prints this page fro
 against. [Scenarios](scenarios.md) explains how to write one. **Bold** keys are required.
 ";
 
-/// The page.
+/// Returns the reference page.
 pub fn markdown() -> String {
     let mut page = HEAD.to_owned();
     let mut objects = Vec::new();
@@ -23,7 +23,7 @@ pub fn markdown() -> String {
     page
 }
 
-/// The objects of a shape, each once, in the order in which a reader meets them.
+/// Collects the objects of a schema, each once, in the order of their first appearance.
 fn collect(shape: &Shape, objects: &mut Vec<&'static Object>) {
     match shape {
         Shape::List(inner) | Shape::Pair(inner) | Shape::Map(inner) => collect(inner, objects),
@@ -39,7 +39,7 @@ fn collect(shape: &Shape, objects: &mut Vec<&'static Object>) {
 fn section(object: &Object, page: &mut String) {
     let mut name = object.name.chars();
     let title = name.next().map(|first| first.to_uppercase().chain(name).collect::<String>());
-    let write = "a page in memory takes everything";
+    let write = "writing to a String cannot fail";
     write!(page, "\n## {}\n\n{}\n\n", title.unwrap_or_default(), object.doc).expect(write);
     page.push_str("| key | takes | meaning |\n| --- | --- | --- |\n");
     for field in object.fields {

@@ -1,8 +1,8 @@
-//! Kafka's settings in a scenario: unknown names, impossible values, and what would change nothing here though it does
-//! in Kafka, are refused where they stand; so are settings of nodes that do not go together.
+//! Validates the Kafka settings in a scenario. It rejects unknown names, invalid values, conflicting node
+//! settings, and settings that have an effect in Kafka but none here.
 //!
-//! What only the whole of a client's configuration can show (acks=1 with idempotence) is refused at the setting that
-//! stands in the way.
+//! A conflict within a client's configuration, such as `acks=1` with idempotence, is reported at the
+//! offending setting.
 
 use broker_core::config::{
     ConfigError, NODE_KEYS, NodeConfig, Overrides, TOPIC_KEYS, gone, node_key, topic_key, validate_topic,
@@ -17,20 +17,18 @@ use super::tree::{Entry, Tree};
 use super::{Client, Commit, NodeDef, Scenario, node_config, read};
 use crate::problem::Problem;
 
-/// Whose settings stand in a place.
+/// The component that a `config` object configures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Whose {
-    /// A node's, or every node's.
+    /// One node or all nodes.
     Node,
-    /// A topic's.
     Topic,
-    /// A client's.
     Client(ClientKind),
-    /// Of a program that has both a producer and a consumer: each goes to the side that knows it.
+    /// A client with both a producer and a consumer. Each setting goes to the one that supports it.
     Both,
 }
 
-/// Checks every setting and gives them as text.
+/// Validates each setting and returns the values as strings.
 pub(super) fn settings(tree: Option<&Tree>, whose: Whose) -> Result<SortedMap<String, String>, Problem> {
     let mut settings = SortedMap::new();
     for entry in tree.map_or(&[][..], Tree::entries) {
@@ -38,12 +36,12 @@ pub(super) fn settings(tree: Option<&Tree>, whose: Whose) -> Result<SortedMap<St
         match whose {
             Whose::Node => node(entry, &value)?,
             Whose::Topic => topic(entry, &value)?,
-            // Where to begin is the runner's business; it looks at this one itself.
+            // The runner handles `bootstrap.servers` itself.
             Whose::Client(_) | Whose::Both if entry.key == "bootstrap.servers" => {}
             Whose::Client(_) | Whose::Both
                 if entry.key == "interceptor.classes" && !value.trim().is_empty() =>
             {
-                has_effect(entry, Some("classes of Java cannot be loaded"))?;
+                has_effect(entry, Some("Java classes cannot be loaded"))?;
             }
             Whose::Client(kind) => client_setting(entry, kind, &value)?,
             Whose::Both => both_settings(entry, &value)?,
@@ -88,7 +86,8 @@ fn has_effect(entry: &Entry, missing: Option<&str>) -> Result<(), Problem> {
     }
 }
 
-/// Checks what each node would read in its `server.properties`, and each topic's settings over those, as Kafka does.
+/// Validates each node's complete `server.properties`, and each topic's settings on top of them, as Kafka
+/// does.
 pub(super) fn together(root: &Tree, scenario: &Scenario) -> Result<(), Problem> {
     let mut controller = None;
     for node in &scenario.cluster.nodes {
@@ -117,7 +116,7 @@ pub(super) fn together(root: &Tree, scenario: &Scenario) -> Result<(), Problem> 
     Ok(())
 }
 
-/// What the file says elsewhere cannot be said again in another way.
+/// Rejects a `node.id` or `process.roles` that contradicts the node's definition in `cluster`.
 fn own_place(root: &Tree, node: &NodeDef, given: &SortedMap<String, String>) -> Result<(), Problem> {
     let roles = [(node.broker, "broker"), (node.controller, "controller")];
     let mut roles: Vec<&str> = roles.iter().filter(|(has, _)| *has).map(|(_, role)| *role).collect();
@@ -127,14 +126,14 @@ fn own_place(root: &Tree, node: &NodeDef, given: &SortedMap<String, String>) -> 
     let id_differs = given["node.id"].trim().parse() != Ok(node.id);
     for (name, differs) in [("node.id", id_differs), ("process.roles", found != roles)] {
         if let Some(value) = place(root, node, name).filter(|_| differs) {
-            let text = format!("{name} of {} follows from its place in \"cluster\"", node.name);
+            let text = format!("{name} of {} is determined by its entry in \"cluster\"", node.name);
             return Err(Problem::new(value.span.clone(), text).help("remove it"));
         }
     }
     Ok(())
 }
 
-/// Where a node's setting stands: among its own, or among those of all.
+/// Finds the value of a node's setting in the file: in the node's own `config`, or else in the cluster's.
 pub(super) fn place<'a>(root: &'a Tree, node: &NodeDef, name: &str) -> Option<&'a Tree> {
     let cluster = root.field("cluster")?;
     let id = node.id.to_string();
@@ -167,7 +166,7 @@ fn client_setting(entry: &Entry, kind: ClientKind, value: &str) -> Result<(), Pr
     })
 }
 
-/// Checks a client's settings together, as the client itself does when it starts.
+/// Validates a client's settings as a whole, as the client does when it starts.
 pub(super) fn client_starts(tree: &Tree, client: &Client) -> Result<(), Problem> {
     let mut given = client.config.clone();
     given.remove("bootstrap.servers");
@@ -200,9 +199,10 @@ pub(super) fn client_starts(tree: &Tree, client: &Client) -> Result<(), Problem>
     Err(Problem::new(span, error.to_string()).help("Kafka's client does not start with these settings"))
 }
 
-/// A producer with a `transactional.id` sends nothing outside of a transaction, and a scenario's producer begins none.
+/// A producer with a `transactional.id` can send only within a transaction, and a scenario's producer never
+/// starts one.
 fn never_begins(id: &Entry) -> Problem {
-    let text = "a producer with a transactional.id refuses every message here: it never begins a transaction";
+    let text = "a producer with a transactional.id would reject every message: this client never starts a transaction";
     Problem::new(id.key_span.start..id.value.span.end, text)
         .help("remove it, or use a \"transactional\" client to copy from one topic to another")
 }

@@ -1,8 +1,8 @@
-//! The shape of a scenario file as tables: which values are allowed where.
+//! Types that describe the schema of a scenario file: which values are allowed where.
 //!
-//! One description serves three purposes: a file is checked against it (unknown keys, wrong types, bad units, each
-//! with the place and the nearest known word), the JSON Schema for editors is printed from it, and what passes can be
-//! read into types without a further error.
+//! One description serves three purposes. Files are validated against it, with a span and a suggestion for
+//! each unknown key, wrong type or bad unit. The JSON Schema for editors is generated from it. And a file
+//! that passes can be converted to typed values without further errors.
 
 use serde_json::{Map, Value, json};
 
@@ -12,16 +12,14 @@ use super::tree::{Kind, Tree};
 use super::units;
 use crate::problem::Problem;
 
-/// The values that are allowed in a place.
+/// The set of values that are allowed at one position in the file.
 #[derive(Clone, Copy)]
 pub enum Shape {
-    /// Any text.
     Text,
     /// `true` or `false`.
     Bool,
-    /// A whole number between the two.
+    /// An integer within these inclusive bounds.
     Int(i64, i64),
-    /// Any number.
     Number,
     /// `"10s"`
     Duration,
@@ -37,30 +35,30 @@ pub enum Shape {
     Share,
     /// One of these words.
     Words(&'static [&'static str]),
-    /// Text, number or boolean: the value of a Kafka setting.
+    /// A string, number or boolean: the value of a Kafka setting.
     Scalar,
-    /// Anything.
+    /// Any JSON value.
     Json,
-    /// A list of these.
+    /// A list of elements with this schema.
     List(&'static Shape),
-    /// Exactly two of these.
+    /// A list of exactly two elements.
     Pair(&'static Shape),
-    /// An object whose keys are free.
+    /// An object with arbitrary keys.
     Map(&'static Shape),
     /// An object with known keys.
     Object(&'static Object),
-    /// The first whose JSON type fits; what was expected, in words.
+    /// Alternatives, of which the first with a matching JSON type applies, and their description for error
+    /// messages.
     Either(&'static [Shape], &'static str),
 }
 
 /// An object with known keys.
 pub struct Object {
     pub id: ObjectId,
-    /// Its name in the schema and in messages: "a step".
+    /// Name in the JSON Schema and in messages, such as "a step".
     pub name: &'static str,
-    /// What it is, for the schema.
+    /// Description for the JSON Schema and the reference page.
     pub doc: &'static str,
-    /// Its keys.
     pub fields: &'static [Field],
 }
 
@@ -110,28 +108,26 @@ pub enum ObjectId {
 /// A key of an object.
 #[derive(Clone, Copy)]
 pub struct Field {
-    /// The key.
     pub name: &'static str,
-    /// The values that are allowed there.
+    /// Schema of the value.
     pub shape: Shape,
-    /// Whether it must be there.
     pub required: bool,
-    /// What it means, for the schema.
+    /// Description for the JSON Schema and the reference page.
     pub doc: &'static str,
 }
 
-/// A key that may be left out.
+/// Defines an optional key.
 pub const fn opt(name: &'static str, shape: Shape, doc: &'static str) -> Field {
     Field { name, shape, required: false, doc }
 }
 
-/// A key that must be there.
+/// Defines a required key.
 pub const fn req(name: &'static str, shape: Shape, doc: &'static str) -> Field {
     Field { name, shape, required: true, doc }
 }
 
 impl Shape {
-    /// What is expected, in words.
+    /// Describes the allowed values for an error message.
     pub(super) fn expected(&self) -> String {
         match self {
             Shape::Text => "a string".to_owned(),
@@ -158,7 +154,7 @@ impl Shape {
         }
     }
 
-    /// Whether a value has the JSON type of this shape: what decides between alternatives.
+    /// Returns true if a value has this schema's JSON type. Used to choose between alternatives.
     fn fits(&self, tree: &Tree) -> bool {
         match (self, &tree.kind) {
             (Shape::Json, _) => true,
@@ -177,7 +173,7 @@ impl Shape {
             (Shape::Scalar, Kind::Text(_) | Kind::Number(_) | Kind::Bool(_)) => true,
             (Shape::List(_) | Shape::Pair(_), Kind::List(_)) => true,
             (Shape::Map(_), Kind::Map(_)) => true,
-            // Between two objects the keys decide.
+            // The keys decide between two object alternatives.
             (Shape::Object(object), Kind::Map(entries)) => {
                 entries.iter().all(|e| object.fields.iter().any(|f| f.name == e.key))
             }
@@ -186,12 +182,12 @@ impl Shape {
         }
     }
 
-    /// What is told of a value that is not of this shape.
+    /// Builds the diagnostic for a value that does not match this schema.
     pub(super) fn refuse(&self, tree: &Tree) -> Problem {
         Problem::new(tree.span.clone(), format!("found {}, expected {}", tree.what(), self.expected()))
     }
 
-    /// Checks a value; the first problem is told.
+    /// Validates a value and returns the first error.
     pub fn check(&self, tree: &Tree) -> Result<(), Problem> {
         let wrong = || Err(self.refuse(tree));
         let text = |ok: bool| if ok { Ok(()) } else { wrong() };
@@ -225,7 +221,8 @@ impl Shape {
             (Shape::Object(object), Kind::Map(_)) => object.check(tree),
             (Shape::Either(shapes, _), _) => match shapes.iter().find(|s| s.fits(tree)) {
                 Some(shape) => shape.check(tree),
-                // No alternative has all of these keys: if only one is an object at all, its own message says more.
+                // No alternative has all of these keys. If exactly one alternative is an object, its error is
+                // more specific.
                 None => match (
                     &tree.kind,
                     shapes.iter().filter(|s| matches!(s, Shape::Object(_))).collect::<Vec<_>>().as_slice(),
@@ -238,7 +235,7 @@ impl Shape {
         }
     }
 
-    /// The JSON Schema (draft-07) of this shape. Objects go to `definitions`.
+    /// Returns this schema as JSON Schema (draft-07). Objects are added to `definitions`.
     pub fn schema(&self, definitions: &mut Map<String, Value>) -> Value {
         match self {
             Shape::Text => json!({ "type": "string" }),
@@ -313,7 +310,7 @@ impl Object {
 
     fn schema(&self, definitions: &mut Map<String, Value>) -> Value {
         if !definitions.contains_key(self.name) {
-            // Holds the place while the fields are walked: shapes may contain themselves.
+            // Insert a placeholder while the fields are visited, since schemas can be recursive.
             definitions.insert(self.name.to_owned(), Value::Null);
             let mut properties = Map::new();
             for field in self.fields {

@@ -1,4 +1,4 @@
-//! A scenario file: read, checked with all its variants, and changed by overrides.
+//! Loads a scenario file, validates it with all its variants, and applies overrides.
 
 use std::path::{Path, PathBuf};
 
@@ -9,49 +9,45 @@ use super::{Scenario, build, format, nearest, settings, swarm};
 use crate::problem::Problem;
 use crate::text::{self, NotRead};
 
-/// What `--set` takes.
-const OVERRIDES: &str = "places and values are written as in the scenario file";
+/// Default help for an invalid `--set`.
+const OVERRIDES: &str = "use a JSON pointer into the scenario file, and write the value as in the file";
 
-/// A scenario file that was read and checked, before a variant is chosen.
+/// A parsed and validated scenario file, before a variant is chosen.
 #[derive(Clone, Debug)]
 pub struct Sheet {
-    /// The file's name without `.json`.
+    /// File name without `.json`.
     pub name: String,
-    /// Where it was read from, as the user wrote it.
+    /// Path as given by the user.
     pub path: PathBuf,
-    /// Its text.
     pub text: String,
     root: Tree,
-    /// The names of its variants, in order.
+    /// Names of the variants, in file order.
     pub variants: Vec<String>,
 }
 
-/// Why a scenario cannot be run, ready to be shown.
+/// An error in loading a scenario, formatted for display.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum LoadError {
     /// The file cannot be read.
     #[error("error: {path}: {why}\n  = help: {help}")]
     Unreadable {
-        /// The path as the user wrote it, with the place in the file if there is one.
+        /// Path as given by the user, followed by the position in the file if there is one.
         path: String,
-        /// What is wrong, in words.
         why: String,
-        /// What to do.
         help: String,
     },
-    /// The text is not a scenario that can be run.
+    /// The text is not a valid scenario.
     #[error("{rendered}")]
     Refused {
-        /// The problem with its place, rendered without colours.
+        /// The diagnostic, rendered without colours.
         rendered: String,
-        /// The same for a terminal.
+        /// The diagnostic, rendered for a terminal.
         colored: String,
-        /// The problem itself.
         problem: Problem,
     },
 }
 
-/// Reads and checks a scenario file with all its variants.
+/// Reads a scenario file and validates it with all its variants.
 pub fn load(path: &Path) -> Result<Sheet, LoadError> {
     let text = text::read(path).map_err(|e| LoadError::Unreadable {
         path: format!("{}{}", path.display(), e.place()),
@@ -70,7 +66,7 @@ fn refused(path: &Path, text: &str, problem: Problem) -> LoadError {
     LoadError::Refused { rendered: render(false), colored: render(true), problem }
 }
 
-/// Checks the text of a scenario file with all its variants.
+/// Parses the text of a scenario file and validates it with all its variants.
 pub fn parse(path: &Path, text: String) -> Result<Sheet, LoadError> {
     let name = path.file_stem().map_or_else(|| "scenario".to_owned(), |s| s.to_string_lossy().into_owned());
     let refused = |problem: Problem| refused(path, &text, problem);
@@ -87,18 +83,21 @@ pub fn parse(path: &Path, text: String) -> Result<Sheet, LoadError> {
 }
 
 impl Sheet {
-    /// The scenario with a variant applied; `None` for the sheet as it stands. An unknown variant is a problem.
+    /// Returns the scenario with a variant applied, or the base scenario for `None`. Fails if the variant is
+    /// unknown.
     pub fn variant(&self, name: Option<&str>) -> Result<Scenario, LoadError> {
         self.with_overrides(name, &[])
     }
 
-    /// The scenario with a variant applied, then changes of the form `POINTER=VALUE`; a value that is no JSON is a text.
+    /// Returns the scenario with a variant applied, followed by overrides of the form `POINTER=VALUE`. A
+    /// value that is not valid JSON is taken as a string.
     pub fn with_overrides(&self, variant: Option<&str>, changes: &[String]) -> Result<Scenario, LoadError> {
         let root = self.changed(variant, changes)?;
         self.finish(&root, variant).map_err(|problem| self.refused_with(changes, problem))
     }
 
-    /// The same as JSON: one sheet without variants, and without the steps of other ones.
+    /// Like `with_overrides`, but returns a JSON document without `variants` and without the steps of other
+    /// variants.
     pub fn document(
         &self,
         variant: Option<&str>,
@@ -106,7 +105,7 @@ impl Sheet {
     ) -> Result<serde_json::Value, LoadError> {
         let mut document = self.changed(variant, changes)?.to_json();
         let about = self.about_of(variant);
-        let map = document.as_object_mut().expect("a scenario is an object");
+        let map = document.as_object_mut().expect("a validated scenario is a JSON object");
         map.shift_remove("variants");
         if let Some(about) = about {
             map.insert("about".to_owned(), about.into());
@@ -117,7 +116,8 @@ impl Sheet {
         Ok(document)
     }
 
-    /// What tells this scenario with overrides from others. Comments and the file's name do not count.
+    /// Returns a hash that identifies this scenario with its overrides. Comments and the file name do not
+    /// affect it.
     pub fn mark(&self, changes: &[String]) -> String {
         let whole = serde_json::json!([self.root.to_json(), changes]).to_string();
         format!("{:016x}", xxh3_64(whole.as_bytes()))
@@ -127,7 +127,8 @@ impl Sheet {
         refused(&self.path, &self.text, problem)
     }
 
-    /// A problem that came with overrides. Without them there was none, so what has no place in the file is in them.
+    /// Converts an error that overrides caused. The file was valid without them, so an error that has no span
+    /// in the file belongs to an override.
     fn refused_with(&self, changes: &[String], problem: Problem) -> LoadError {
         if changes.is_empty() || problem.span.start > 0 {
             return self.refused(problem);
@@ -165,7 +166,7 @@ impl Sheet {
                 tree::parse(value).unwrap_or(Tree { span: 0..0, kind: tree::Kind::Text(value.to_owned()) });
             value.forget_place();
             root.set(pointer, 0..0, value).map_err(|problem| refuse(problem.text))?;
-            // What is set is not drawn.
+            // An overridden value is no longer drawn by `swarm`.
             root.remove_entry("swarm", pointer);
         }
         if !changes.is_empty() {
@@ -177,7 +178,7 @@ impl Sheet {
     fn applied(&self, variant: Option<&str>) -> Result<Tree, Problem> {
         let mut root = self.root.clone();
         if let Some(name) = variant {
-            let entry = self.root.field("variants").and_then(|v| v.field(name)).expect("a known variant");
+            let entry = self.root.field("variants").and_then(|v| v.field(name)).expect("the caller checked that the variant exists");
             for change in entry.field("set").map_or(&[][..], |s| s.entries()) {
                 root.set(&change.key, change.key_span.clone(), change.value.clone())?;
             }
@@ -210,7 +211,7 @@ impl Sheet {
     }
 }
 
-/// Leaves out the steps that other variants have, and what says so.
+/// Removes the steps of other variants, and the `only` and `not_in` keys.
 fn keep_steps(steps: &mut serde_json::Value, variant: Option<&str>) {
     let Some(list) = steps.as_array_mut() else { return };
     list.retain_mut(|step| {

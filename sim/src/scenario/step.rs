@@ -1,4 +1,4 @@
-//! A step: one verb, and what goes with it.
+//! Steps of a scenario. A step has one verb and its accompanying keys.
 
 use wire::sorted::SortedSet;
 
@@ -12,45 +12,42 @@ use super::values::texts_of;
 use super::verbs::{Form, VERB_KEYS, VERBS, Verb, Written, keys};
 use crate::problem::Problem;
 
-/// A step.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Step {
-    /// Its place in the file's list, counted from 0, before variants leave any out.
+    /// Zero-based index in the file's list, before the steps of other variants are removed.
     pub index: usize,
-    /// Its line in the file.
+    /// Line number in the file.
     pub line: usize,
-    /// What it does.
     pub verb: Verb,
-    /// Shown to the class.
+    /// Remark that is shown with the step.
     pub note: Option<String>,
-    /// A heading.
+    /// Heading that is shown before the step.
     pub section: Option<String>,
-    /// A name in reports.
+    /// Name of the step in reports.
     pub label: Option<String>,
-    /// A name for the node that it resolved, for later steps.
+    /// Alias by which later steps can refer to the node that this step resolved (`as`).
     pub keep_as: Option<String>,
-    /// The loss excuses no violation if enough other nodes hold the lost data.
+    /// If true, data lost in this step exempts no violation, provided that enough other nodes hold the data.
     pub covered: bool,
 }
 
-/// The shape of a step.
 pub(super) static STEP: Shape = Shape::Object(&Object {
     id: ObjectId::Step,
     name: "a step",
-    doc: "A step has exactly one verb (wait to repeat), and keys that go with it.",
+    doc: "A step has exactly one verb (the keys from wait to repeat), and optionally keys that accompany it.",
     fields: &KEYS,
 });
 static KEYS: [Field; 44] = keys(VERB_KEYS, &COMMON);
 
-/// What every step takes.
+/// Keys that every step accepts.
 const COMMON: [Field; 7] = [
     opt("note", Shape::Text, "A remark for the class, shown with the step."),
-    opt("ask", Shape::Text, "A question for the class. A lesson asks it before the step."),
+    opt("ask", Shape::Text, "A question for the class. A lesson shows it before the step."),
     opt("section", Shape::Text, "A heading, shown before the step."),
     opt("label", Shape::Text, "A name for this step in reports."),
-    opt("as", Shape::Text, "A name for the node of this step. Later steps can use it."),
+    opt("as", Shape::Text, "An alias for the node that this step applies to, for use in later steps."),
     opt("only", Shape::List(&Shape::Text), "Run the step only in these variants."),
-    opt("not_in", Shape::List(&Shape::Text), "Leave the step out in these variants."),
+    opt("not_in", Shape::List(&Shape::Text), "Skip the step in these variants."),
 ];
 
 pub(super) fn steps(
@@ -122,7 +119,7 @@ pub(super) fn step(
     })
 }
 
-/// The one verb of a step, and what stands behind it.
+/// Returns the single verb of a step, and its value.
 fn verb_of(tree: &Tree) -> Result<(&'static Form, &Tree), Problem> {
     let is_companion = |e: &Entry| e.key == "wait" && matches!(e.value.kind, Kind::Bool(_));
     let mut verbs = tree.entries().iter().filter(|e| !is_companion(e)).filter_map(|entry| {
@@ -144,8 +141,8 @@ fn verb_of(tree: &Tree) -> Result<(&'static Form, &Tree), Problem> {
     }
 }
 
-/// A step of a file from its JSON, for a scenario that was read already: how drawn faults become steps. `snapshots` were
-/// taken before it.
+/// Parses a step from JSON in the context of a loaded scenario. Chaos uses this to turn generated faults into
+/// steps. `snapshots` names the snapshots taken so far.
 pub fn step_of(
     scenario: &Scenario,
     index: usize,

@@ -1,7 +1,7 @@
-//! `swarm`: places of a scenario file for which each seed draws a value of its own, such as the number of brokers.
+//! `swarm`: values in a scenario file that each seed draws at random, such as the number of brokers.
 //!
-//! Each place draws from a stream of its own, so that one place less leaves the others as they were. The sheet as it
-//! stands, without any draw, is a scenario as well: it is what is checked, shown and listed.
+//! Each parameter has its own random stream, so removing one does not change the others. The file without any
+//! draws is also a valid scenario, and is the one that is validated, shown and listed.
 
 use std::sync::Arc;
 
@@ -10,17 +10,17 @@ use super::{Scenario, build, format};
 use crate::problem::Problem;
 use crate::world::chance::derive;
 
-/// The most values that a range may have.
+/// Maximum number of values in a range.
 const RANGE_LIMIT: i64 = 1_000;
 
-/// A place, and the values that are drawn for it.
+/// A JSON pointer and the values that may be drawn for it.
 #[derive(Clone, Debug)]
 struct Place {
     pointer: String,
     values: Vec<Tree>,
 }
 
-/// What each seed draws for itself, and the sheet in which it does.
+/// The randomized parameters, and the scenario file that they apply to.
 #[derive(Clone, Debug)]
 pub struct Swarm {
     root: Tree,
@@ -32,7 +32,7 @@ pub struct Swarm {
     places: Vec<Place>,
 }
 
-/// Two are the same if they draw for the same places of the same sheet.
+/// Swarms are equal if they draw for the same pointers in the same file.
 impl PartialEq for Swarm {
     fn eq(&self, other: &Swarm) -> bool {
         let of = |swarm: &Swarm| {
@@ -43,7 +43,7 @@ impl PartialEq for Swarm {
     }
 }
 
-/// Reads `swarm`. Every value must make a scenario, alone.
+/// Parses `swarm`. Each value must give a valid scenario when it is applied on its own.
 pub(super) fn swarm(
     root: &Tree,
     scenario: &Scenario,
@@ -85,7 +85,7 @@ pub(super) fn swarm(
     })))
 }
 
-/// `3..5` as the numbers 3, 4, 5.
+/// Expands `3..5` to the numbers 3, 4 and 5.
 fn range_of(text: &str, tree: &Tree) -> Result<Vec<Tree>, Problem> {
     let numbers = text.split_once("..").and_then(|(low, high)| {
         let (low, high): (i64, i64) = (low.parse().ok()?, high.parse().ok()?);
@@ -102,7 +102,7 @@ fn range_of(text: &str, tree: &Tree) -> Result<Vec<Tree>, Problem> {
 }
 
 impl Scenario {
-    /// The scenario that a seed runs: itself, unless it has a `swarm`.
+    /// Returns the scenario that `seed` runs, with the values of `swarm` drawn if there are any.
     pub fn drawn(&self, seed: u64) -> Result<Scenario, Problem> {
         let Some(swarm) = &self.swarm else { return Ok(self.clone()) };
         let mut root = swarm.root.clone();

@@ -9,9 +9,9 @@ use std::ops::Range;
 
 use super::Topic;
 
-/// The most records that the controller writes for one request.
+/// Maximum number of records that the controller writes for one request.
 pub(super) const MAX_RECORDS: usize = 10_000;
-/// The largest batch of the metadata log, less its header.
+/// Maximum size of a metadata log batch, without its header.
 const MAX_BYTES: usize = (8 << 20) - 61;
 /// An upper bound of a record's size without its names, values and replicas.
 const RECORD_BYTES: usize = 64;
@@ -25,7 +25,6 @@ pub enum TopicRequest {
     CreateTopics(Vec<Topic>),
     /// CreatePartitions for one topic.
     CreatePartitions {
-        /// The topic's name.
         topic: String,
         /// The number of partitions after the request.
         count: i32,
@@ -34,7 +33,7 @@ pub enum TopicRequest {
     },
 }
 
-/// Returns the requests that create `topics`. Each must be answered before the next is sent.
+/// Returns the requests that create `topics`. Each must be sent only after the response to the previous one.
 pub fn topic_requests(topics: &[Topic]) -> Vec<TopicRequest> {
     let mut requests = Vec::new();
     let mut used = BatchSize::default();
@@ -109,7 +108,7 @@ mod tests {
         Topic { name: name.into(), partitions, replication_factor: 1, assignment: None, config: [].into() }
     }
 
-    /// The requests as text: `a:3 b:2` creates two topics, `a+5` raises the partition count of one.
+    /// Formats the requests: `a:3 b:2` creates two topics, and `a+5` raises the partition count of one.
     fn plan(topics: &[Topic]) -> Vec<String> {
         let text = |request| match request {
             TopicRequest::CreateTopics(topics) => {

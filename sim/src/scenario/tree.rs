@@ -1,6 +1,6 @@
-//! A JSON text as a tree that remembers where everything stands.
+//! A JSON tree that records the source span of every key and value.
 //!
-//! Comments and trailing commas are accepted, nothing else beyond JSON. Duplicate keys are refused.
+//! Comments and trailing commas are the only accepted extensions of JSON. Duplicate keys are rejected.
 
 use std::ops::Range;
 
@@ -10,44 +10,36 @@ use wire::sorted::SortedSet;
 use super::misread;
 use crate::problem::Problem;
 
-/// A value and the bytes of the text where it stands.
+/// A JSON value with its source span.
 #[derive(Clone, Debug)]
 pub struct Tree {
-    /// Byte range in the text.
+    /// Byte range in the source text.
     pub span: Range<usize>,
-    /// The value.
     pub kind: Kind,
 }
 
 /// A JSON value.
 #[derive(Clone, Debug)]
 pub enum Kind {
-    /// `null`
     Null,
-    /// `true` or `false`
     Bool(bool),
-    /// A number, as it is written.
+    /// A number, unparsed.
     Number(String),
-    /// A string.
     Text(String),
-    /// An array.
     List(Vec<Tree>),
-    /// An object, in the order of the text.
+    /// An object, with its entries in source order.
     Map(Vec<Entry>),
 }
 
-/// A key of an object and its value.
+/// A key-value pair of an object.
 #[derive(Clone, Debug)]
 pub struct Entry {
-    /// The key.
     pub key: String,
-    /// Where the key stands.
     pub key_span: Range<usize>,
-    /// The value.
     pub value: Tree,
 }
 
-/// Parses a text. Objects keep their order; a key that stands twice in one object is a problem.
+/// Parses a text. Objects keep the order of their keys; a duplicate key is an error.
 pub fn parse(text: &str) -> Result<Tree, Problem> {
     let options = jsonc_parser::ParseOptions {
         allow_comments: true,
@@ -58,7 +50,7 @@ pub fn parse(text: &str) -> Result<Tree, Problem> {
         allow_hexadecimal_numbers: false,
         allow_unary_plus_numbers: false,
         allow_non_finite_numbers: false,
-        // A backslash that vanishes leaves a pattern that matches something else.
+        // Silently dropping a backslash would change what a pattern matches.
         allow_extended_string_escapes: false,
         ..Default::default()
     };
@@ -105,8 +97,8 @@ fn convert(value: ast::Value<'_>) -> Result<Tree, Problem> {
     Ok(Tree { span, kind })
 }
 
-/// A number as serde_json has it. `.5` and `5.`, which are accepted, are none for its own reader, and of others that
-/// drops the last digit.
+/// Converts a number for serde_json, without using its parser: that rejects `.5` and `5.`, which are accepted
+/// here, and loses the last digit of some other numbers.
 fn number(text: &str) -> serde_json::Value {
     let whole = text.parse::<i64>().map(Into::into).or_else(|_| text.parse::<u64>().map(Into::into)).ok();
     let broken = || text.parse().ok().and_then(serde_json::Number::from_f64);
@@ -114,7 +106,7 @@ fn number(text: &str) -> serde_json::Value {
 }
 
 impl Tree {
-    /// What stands here, for a message: `the number 12`, `the string "x"`, `a list`.
+    /// Describes the value for an error message: `the number 12`, `the string "x"`, `a list`.
     pub fn what(&self) -> String {
         match &self.kind {
             Kind::Null => "null".to_owned(),
@@ -129,7 +121,7 @@ impl Tree {
         }
     }
 
-    /// The value of a key, if this is an object that has it.
+    /// Returns the value of `key`, if this is an object that has it.
     pub fn field(&self, key: &str) -> Option<&Tree> {
         match &self.kind {
             Kind::Map(entries) => entries.iter().find(|e| e.key == key).map(|e| &e.value),
@@ -137,7 +129,7 @@ impl Tree {
         }
     }
 
-    /// The entries, if this is an object.
+    /// Returns the entries of an object; empty for any other value.
     pub fn entries(&self) -> &[Entry] {
         match &self.kind {
             Kind::Map(entries) => entries,
@@ -145,7 +137,7 @@ impl Tree {
         }
     }
 
-    /// The elements, if this is a list; the value itself, if it is not.
+    /// Returns the elements of a list, or any other value as a list of one.
     pub fn one_or_many(&self) -> &[Tree] {
         match &self.kind {
             Kind::List(items) => items,
@@ -153,7 +145,6 @@ impl Tree {
         }
     }
 
-    /// The text, if this is one.
     pub fn text(&self) -> Option<&str> {
         match &self.kind {
             Kind::Text(t) => Some(t),
@@ -161,7 +152,6 @@ impl Tree {
         }
     }
 
-    /// The boolean, if this is one.
     pub fn boolean(&self) -> Option<bool> {
         match self.kind {
             Kind::Bool(b) => Some(b),
@@ -169,7 +159,7 @@ impl Tree {
         }
     }
 
-    /// The number as it is written, if this is one.
+    /// Returns the source text of a number.
     pub fn number(&self) -> Option<&str> {
         match &self.kind {
             Kind::Number(n) => Some(n),
@@ -177,7 +167,6 @@ impl Tree {
         }
     }
 
-    /// The whole number, if this is one.
     pub fn integer(&self) -> Option<i64> {
         match &self.kind {
             Kind::Number(n) => n.parse().ok(),
@@ -185,7 +174,7 @@ impl Tree {
         }
     }
 
-    /// The same value for serde_json, positions forgotten.
+    /// Converts to a `serde_json` value, dropping the spans.
     pub fn to_json(&self) -> serde_json::Value {
         use serde_json::Value;
         match &self.kind {
@@ -200,7 +189,7 @@ impl Tree {
         }
     }
 
-    /// Makes problems point at the beginning of the file: the value does not stand in it.
+    /// Resets all spans to the start of the file, for a value that did not come from the file.
     pub fn forget_place(&mut self) {
         self.span = 0..0;
         match &mut self.kind {
@@ -215,7 +204,7 @@ impl Tree {
         }
     }
 
-    /// Takes a key out of an object that stands under a key of this one, if both are there.
+    /// Removes `key` from the child object `object`, if both exist.
     pub fn remove_entry(&mut self, object: &str, key: &str) {
         let Kind::Map(entries) = &mut self.kind else { return };
         let found = entries.iter_mut().find(|e| e.key == object);
@@ -224,7 +213,8 @@ impl Tree {
         }
     }
 
-    /// Puts `value` where a JSON pointer (RFC 6901) leads. The parent must exist; a new key of an object is added.
+    /// Sets the value at a JSON pointer (RFC 6901). The parent must exist; a missing key of an object is
+    /// added.
     pub fn set(&mut self, pointer: &str, pointer_span: Range<usize>, value: Tree) -> Result<(), Problem> {
         let bad = |text: String| Problem::new(pointer_span.clone(), text);
         let Some(path) = pointer.strip_prefix('/') else {

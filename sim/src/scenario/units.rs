@@ -1,11 +1,10 @@
-//! The units that scenario files use: durations, ranges of durations, rates, sizes, bandwidths.
+//! Units in scenario files: durations, duration ranges, rates, sizes and bandwidths.
 
 /// A span of virtual time in nanoseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Duration(pub u64);
 
 impl Duration {
-    /// In seconds, for printing.
     pub fn as_secs_f64(self) -> f64 {
         self.0 as f64 / 1e9
     }
@@ -27,12 +26,10 @@ impl std::fmt::Display for Duration {
     }
 }
 
-/// Two durations, drawn between by the seed; a single one is a range of itself.
+/// An inclusive range from which a duration is drawn at random. A single duration has `low == high`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default)]
 pub struct DurationRange {
-    /// The shortest.
     pub low: Duration,
-    /// The longest.
     pub high: Duration,
 }
 
@@ -46,14 +43,14 @@ impl std::fmt::Display for DurationRange {
     }
 }
 
-/// Splits `12.5ms` into the number and the unit behind it.
+/// Splits `12.5ms` into its number and its unit.
 fn number_and_unit(text: &str) -> Option<(f64, &str)> {
     let end = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
     let number: f64 = text[..end].parse().ok()?;
     Some((number, &text[end..]))
 }
 
-/// `250us`, `10ms`, `5s`, `2m`, `1h`.
+/// Parses a duration such as `250us`, `10ms`, `5s`, `2m` or `1h`.
 pub fn duration(text: &str) -> Option<Duration> {
     // The scenario format allows no sign and no exponent.
     let (_, unit) = number_and_unit(text)?;
@@ -61,7 +58,7 @@ pub fn duration(text: &str) -> Option<Duration> {
     wire::duration::parse(text).filter(|_| is_plain).map(|nanos| Duration(nanos.0))
 }
 
-/// A duration, or two with `..` between them, the first not the longer.
+/// Parses a duration, or a range `LOW..HIGH` with `LOW <= HIGH`.
 pub fn duration_range(text: &str) -> Option<DurationRange> {
     let (low, high) = match text.split_once("..") {
         Some((low, high)) => (duration(low)?, duration(high)?),
@@ -73,7 +70,7 @@ pub fn duration_range(text: &str) -> Option<DurationRange> {
     (low <= high).then_some(DurationRange { low, high })
 }
 
-/// `100/s`, in events per second; `30/m` too. None at all is `0/s`.
+/// Parses a rate such as `100/s` or `30/m` into events per second. `0/s` is valid.
 pub fn rate(text: &str) -> Option<f64> {
     let (number, per) = text.split_once('/')?;
     let number: f64 = number.parse().ok().filter(|n: &f64| n.is_finite() && *n >= 0.0)?;
@@ -85,7 +82,7 @@ pub fn rate(text: &str) -> Option<f64> {
     }
 }
 
-/// `512B`, `64KiB`, `10MiB`, `1GiB`; powers of ten with `KB`, `MB`, `GB`.
+/// Parses a size such as `512B`, `64KiB`, `10MiB` or `1GiB`. `KB`, `MB` and `GB` are powers of ten.
 pub fn size(text: &str) -> Option<u64> {
     let (number, unit) = number_and_unit(text)?;
     let factor: u64 = match unit {
@@ -102,7 +99,7 @@ pub fn size(text: &str) -> Option<u64> {
     (0.0..9.0e15).contains(&value).then_some(value as u64)
 }
 
-/// `100KiB/s`, in bytes per second.
+/// Parses a bandwidth such as `100KiB/s` into bytes per second.
 pub fn bandwidth(text: &str) -> Option<u64> {
     size(text.strip_suffix("/s")?).filter(|b| *b > 0)
 }

@@ -1,4 +1,4 @@
-//! Values that several parts of a file have: settings, partitions, directions, links.
+//! Parsers for values that occur in several parts of a file: settings, partitions, directions and links.
 
 use std::ops::Range;
 
@@ -31,7 +31,7 @@ pub(super) fn direction_of(tree: Option<&Tree>) -> Direction {
     }
 }
 
-/// `purchases-0` as a topic and a partition.
+/// Parses `purchases-0` into a topic and a partition.
 pub(super) fn partition_of(text: &str, span: &Range<usize>) -> Result<(String, i32), Problem> {
     let parts = text.rsplit_once('-').and_then(|(topic, n)| Some((topic, n.parse::<i32>().ok()?)));
     match parts.filter(|(topic, n)| !topic.is_empty() && *n >= 0) {
@@ -49,10 +49,10 @@ pub(super) fn partition_of(text: &str, span: &Range<usize>) -> Result<(String, i
 pub(super) const TAIL: Shape = Shape::Object(&Object {
     id: ObjectId::LatencyTail,
     name: "a tail of latencies",
-    doc: "Another latency for a share of the messages.",
+    doc: "Tail latency: a different latency for a fraction of the messages.",
     fields: &[
-        req("share", Shape::Share, "The share of messages."),
-        req("latency", Shape::DurationRange, "Their latency."),
+        req("share", Shape::Share, "The fraction of messages that are affected."),
+        req("latency", Shape::DurationRange, "The latency of these messages."),
     ],
 });
 

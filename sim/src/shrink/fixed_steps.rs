@@ -1,35 +1,35 @@
-//! A scenario as a story: fixed steps, each with the time before it, and the rest of the sheet.
+//! Represents a scenario as a flat list of steps, each with the delay before it, plus the rest of the file.
 //!
-//! Repetitions are written out, what took time is known from a run, expectations are left out (the time that they took
-//! is kept). So a step can be taken away and all others still happen when they happened.
+//! Loops are unrolled, durations are taken from a run, and expectations are replaced by the time that they
+//! took. A step can then be removed without shifting the others in time.
 
 use reports::StepReport;
 use serde_json::{Value, json};
 
-/// A step and when it happens.
+/// A step with its timing.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Event {
-    /// Nanoseconds since the step before it ended.
+    /// Nanoseconds since the previous step ended.
     pub gap: u64,
-    /// Nanoseconds that it took.
+    /// The step's duration in nanoseconds.
     pub took: u64,
-    /// As a file has it.
+    /// The step in scenario file syntax.
     pub step: Value,
 }
 
-/// The steps, and what else is in the file.
+/// A scenario with flattened, timed steps.
 #[derive(Clone, Debug, PartialEq)]
 pub struct FixedSteps {
-    /// The file; its steps are not looked at.
+    /// The scenario file. Its own `steps` are ignored.
     pub sheet: Value,
-    /// In order.
     pub events: Vec<Event>,
     /// Nanoseconds after the last step.
     pub rest: u64,
 }
 
 impl FixedSteps {
-    /// Of a file and a run of it. `keep_expectations`: they are what goes wrong.
+    /// Builds the list from a scenario file and a run of it. `keep_expectations` keeps the failed
+    /// expectations, for when they are the failure to reproduce.
     pub fn of(sheet: &Value, played: &[StepReport], keep_expectations: bool) -> FixedSteps {
         let mut steps = Vec::new();
         flatten(sheet["steps"].as_array().map_or(&[][..], Vec::as_slice), &[], &mut steps);
@@ -50,7 +50,7 @@ impl FixedSteps {
         FixedSteps { sheet: sheet.clone(), events, rest: gap }
     }
 
-    /// The file.
+    /// Returns the scenario file with these steps.
     pub fn document(&self) -> Value {
         let mut steps = Vec::new();
         let wait = |ns: u64, steps: &mut Vec<Value>| {
@@ -68,13 +68,13 @@ impl FixedSteps {
         document
     }
 
-    /// How many steps the file has, waits among them.
+    /// Returns the number of steps in the file, including waits.
     pub fn steps(&self) -> usize {
         let waits = self.events.iter().filter(|e| e.gap > 0).count() + usize::from(self.rest > 0);
         self.events.len() + waits
     }
 
-    /// Without some events. `keep_time`: all others happen when they did.
+    /// Returns a copy without some steps. With `keep_time`, the other steps keep their times.
     pub fn without(&self, range: std::ops::Range<usize>, keep_time: bool) -> FixedSteps {
         let mut story = self.clone();
         let time: u64 = story.events.drain(range.clone()).map(|e| e.gap + e.took).sum();
@@ -84,7 +84,8 @@ impl FixedSteps {
         story
     }
 
-    /// The same time, and nothing goes wrong in it: what is left are expectations, and clients that are started.
+    /// Returns a copy of the same duration without faults: only expectations and the first starts of clients
+    /// remain.
     pub fn quiet(&self) -> FixedSteps {
         let mut story = FixedSteps { events: Vec::new(), rest: 0, sheet: self.sheet.clone() };
         let mut started = Vec::new();
@@ -104,7 +105,7 @@ impl FixedSteps {
         story
     }
 
-    /// The time before an event; behind the last, the rest.
+    /// Returns the delay before a step, or the trailing delay if `at` is past the last step.
     pub fn gap_mut(&mut self, at: usize) -> &mut u64 {
         match self.events.get_mut(at) {
             Some(event) => &mut event.gap,
@@ -112,20 +113,20 @@ impl FixedSteps {
         }
     }
 
-    /// The same, to read.
+    /// Like `gap_mut`, but read-only.
     pub fn gap(&self, at: usize) -> u64 {
         self.events.get(at).map_or(self.rest, |event| event.gap)
     }
 }
 
-/// A duration as a file has it, exact, in the largest unit that keeps it short.
+/// Formats a duration exactly, in the largest unit that divides it.
 pub fn span(ns: u64) -> String {
     let units = [(60_000_000_000, "m"), (1_000_000_000, "s"), (1_000_000, "ms"), (1_000, "us")];
     let (size, unit) = units.into_iter().find(|(size, _)| ns.is_multiple_of(*size)).unwrap_or((1, "ns"));
     format!("{}{unit}", ns / size)
 }
 
-/// Repetitions written out. What a repetition calls `as` is put in place of its name.
+/// Unrolls `repeat` steps, and substitutes the loop variable (`as`).
 fn flatten(steps: &[Value], names: &[(String, Value)], all: &mut Vec<Value>) {
     for step in steps {
         let Some(repeat) = step.get("repeat") else {
@@ -158,7 +159,7 @@ fn put(value: &mut Value, name: &str, who: &Value) {
     }
 }
 
-/// Without what is only told to people.
+/// Removes the keys that do not affect the run, such as notes and labels.
 fn bare(mut step: Value) -> Value {
     if let Some(map) = step.as_object_mut() {
         for key in ["note", "ask", "section", "label", "only", "not_in"] {
@@ -194,7 +195,7 @@ mod tests {
         ]);
         assert_eq!(story.document()["steps"], steps);
         assert_eq!(story.steps(), 7);
-        // What the stop took is time as well.
+        // The duration of the stop step is kept too.
         assert_eq!(story.without(1..2, true).gap(1), 6_500_000_000 + 250_000_000 + 1_000_000_000);
         assert_eq!(story.without(0..2, false).gap(0), 1_000_000_000);
         *story.gap_mut(3) = 0;

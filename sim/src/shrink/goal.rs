@@ -1,37 +1,35 @@
-//! What a shrunk scenario must still show: the same failure, with the same cause.
+//! The failure that a shrunk scenario must reproduce, including its cause.
 
 use reports::{RunReport, Verdict, ViolationReport};
 
-/// A run of a candidate.
+/// The result of running a candidate scenario.
 #[derive(Clone, Debug)]
 pub struct Tried {
-    /// What is told of it.
     pub report: RunReport,
-    /// What the cluster waited for when it ended, if it ended before its end.
+    /// The conditions that the cluster was still waiting for, if the run ended early.
     pub waits: Vec<String>,
 }
 
-/// How a run went wrong.
+/// The failure to reproduce.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Goal {
-    /// The verdict.
     pub verdict: Verdict,
-    /// The checker that found something, and whether the configuration had ruled it out.
+    /// The checker that fired, and whether it found a broken guarantee.
     pub violation: Option<(String, bool)>,
-    /// The assertion, its numbers left out.
+    /// The assertion message, with its numbers masked.
     pub assertion: Option<String>,
-    /// Why an expectation did not hold, or the cluster did not come to rest.
+    /// The reason why an expectation failed, or why the cluster did not settle.
     pub cause: Option<Cause>,
 }
 
-/// Why a run ended that no checker ended.
+/// The cause of a failure that no checker reported.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cause {
-    /// What was expected and what was found, counts left out.
+    /// The expected and the actual value, with counts masked.
     why: String,
-    /// What the cluster waited for, counts left out.
+    /// The conditions that the cluster was waiting for, with counts masked.
     waits: Vec<String>,
-    /// As the run told it.
+    /// The original message of the run.
     told: String,
 }
 
@@ -40,16 +38,17 @@ impl Cause {
         let told = run.report.why.clone().unwrap_or_default();
         let waits = run.waits.iter().map(|text| uncounted(text)).collect();
         let why = match (run.report.verdict, told.split_once("; found ")) {
-            // The file says what is expected.
+            // The expected value comes from the scenario file, so it is not masked.
             (_, Some((expected, found))) => format!("{expected}; found {}", uncounted(found)),
-            // What the cluster waits for follows on the reason, and is compared by itself.
+            // The pending conditions follow the reason, and are compared separately.
             (Verdict::Liveness, _) => uncounted(told.split(": ").next().unwrap_or_default()),
             _ => uncounted(&told),
         };
         Cause { why, waits, told }
     }
 
-    /// Whether a smaller run went wrong for this cause: it may wait for less, and for nothing else.
+    /// Returns true if a smaller run failed for this cause. It may be waiting for fewer conditions, but not
+    /// for others.
     fn is_that_of(&self, run: &Tried) -> bool {
         let other = Cause::of(run);
         let waits = other.waits.iter().all(|text| self.waits.contains(text));
@@ -58,8 +57,8 @@ impl Cause {
 }
 
 impl Goal {
-    /// What a run shows: the violation of this name; without one, that which decided, or how it ended. `None` if
-    /// nothing went wrong.
+    /// Returns the failure of a run: the violation `named` if given, otherwise the one that decided the
+    /// verdict, or the verdict itself. Returns `None` if there is no such failure.
     pub fn of(run: &Tried, named: Option<&str>) -> Option<Goal> {
         let report = &run.report;
         let verdict = report.verdict;
@@ -82,7 +81,7 @@ impl Goal {
                 goal(promised.or(report.violations.first()), None)
             }
             Verdict::Liveness | Verdict::Expectation => {
-                // What a checker found says more than where the run got stuck.
+                // A checker's finding is more specific than the point at which the run got stuck.
                 goal(report.violations.iter().find(|v| v.promised), None)
             }
             Verdict::Pass | Verdict::Nondeterministic | Verdict::Interrupted => {
@@ -92,7 +91,8 @@ impl Goal {
         }
     }
 
-    /// Whether a run shows it. What a checker finds counts however the run ended, but for one that stopped before.
+    /// Returns true if a run reproduces this failure. A violation also counts if it now decides a run that
+    /// originally got stuck.
     pub fn shown_by(&self, run: &Tried) -> bool {
         let report = &run.report;
         let found = |name: &str, promised: bool| {
@@ -129,7 +129,8 @@ impl std::fmt::Display for Goal {
     }
 }
 
-/// The first line without its numbers: nodes, offsets and times change when a scenario gets smaller.
+/// Returns the first line with its numbers masked, because nodes, offsets and times change as a scenario
+/// shrinks.
 fn assertion(why: &str) -> String {
     let line = why.lines().next().unwrap_or_default();
     let mut text = String::new();
@@ -143,8 +144,8 @@ fn assertion(why: &str) -> String {
     text
 }
 
-/// A text without its counts, offsets and times, which change when a scenario gets smaller. Names stay, and lists of
-/// replicas, and zero, which is another finding than some.
+/// Masks counts, offsets and times, which change as a scenario shrinks. Names and replica lists are kept, and
+/// so is zero, which indicates a different failure than a positive count.
 fn uncounted(text: &str) -> String {
     let (mut out, mut rest, mut in_list) = (String::new(), text, false);
     while let Some(c) = rest.chars().next() {
@@ -161,7 +162,7 @@ fn uncounted(text: &str) -> String {
         }
         out.push('#');
         rest = &rest[number.len()..];
-        // With its unit, if it is a time.
+        // Mask the unit of a duration too.
         let unit = ["ns", "us", "ms", "s", "m", "h"].into_iter().find(|unit| {
             rest.strip_prefix(unit).is_some_and(|after| !after.starts_with(char::is_alphanumeric))
         });
@@ -200,7 +201,7 @@ mod tests {
         }
     }
 
-    /// A run that ended so.
+    /// Returns a run with this outcome.
     fn ended(verdict: Verdict, why: &str, waits: &[&str]) -> Tried {
         let sheet = json!({ "title": "t", "cluster": { "brokers": 1, "controllers": 1 }, "steps": [{ "wait": "1ms" }] });
         let mut tried = attempt(&sheet, 1, None).unwrap();

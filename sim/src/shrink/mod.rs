@@ -1,13 +1,14 @@
-//! Shrinking: from a run that went wrong to a scenario of a few steps that goes wrong in the same way.
+//! Shrinking: reduces a failing run to a scenario of a few steps that fails in the same way.
 //!
-//! [`goal`] says what "the same way" is; [`fixed_steps`] is a scenario as fixed steps with the time before each; [`reduce`]
-//! tries smaller and smaller ones (delta debugging, Zeller and Hildebrandt 2002) as long as the goal is reached;
-//! [`parts`] lists what can be taken from the cluster, its topics and its clients; [`mod@write`] puts the result into a file.
+//! [`goal`] defines "the same way". [`fixed_steps`] represents a scenario as timed steps. [`reduce`] tries
+//! ever smaller scenarios that still reach the goal (delta debugging, Zeller and Hildebrandt 2002). [`parts`]
+//! lists what can be removed from the cluster, its topics and its clients, and [`mod@write`] formats the
+//! result.
 //!
-//! Streams of chance are independent of each other, so what is left of a scenario draws what it drew before: that is
-//! why taking something away keeps the rest of the story. Candidates are tried in a fixed order and the first that
-//! reaches the goal is taken, however many are tried at once: two shrinks of one run give the same file, as long as
-//! neither runs out of time.
+//! Random streams are independent of each other, so the remaining parts of a scenario get the same random
+//! values as before, and a removal leaves the rest of the run intact. Candidates have a fixed order and the
+//! first that reaches the goal is taken, regardless of parallelism. Shrinking the same run twice therefore
+//! gives the same file, unless the time runs out.
 
 pub mod fixed_steps;
 pub mod goal;

@@ -1,12 +1,12 @@
-//! What can be taken from a sheet besides its steps: nodes, topics, partitions, clients, messages, settings.
+//! Reductions of a scenario other than its steps: nodes, topics, partitions, clients, messages and settings.
 //!
-//! Each candidate is a changed sheet. Many of them cannot be run (a replication factor above the brokers); trying finds
-//! that out, since a file is checked before it runs.
+//! Each candidate is a modified scenario file. Many are invalid (a replication factor above the number of
+//! brokers, for example), which validation detects before the run.
 
 use serde_json::{Map, Value, json};
 
-/// Candidates, the largest cuts first. `patient`: what is to be shown is that something does not happen, and with less
-/// time anything does not.
+/// Returns the candidates, largest reductions first. `keep_deadline` is for failures in which something does
+/// not happen, since a shorter deadline would reproduce those trivially.
 pub fn candidates(sheet: &Value, patient: bool) -> Vec<Value> {
     let mut all = Vec::new();
     if !patient {
@@ -32,7 +32,8 @@ fn keys(value: &Value) -> Vec<String> {
     value.as_object().map_or_else(Vec::new, |map| map.keys().cloned().collect())
 }
 
-/// What has to be waited for at the end is most of a short story's time, and of what each later attempt costs.
+/// Shortens the final deadline, which dominates the duration of a short scenario and so the cost of every
+/// later attempt.
 fn patience(sheet: &Value, all: &mut Vec<Value>) {
     let now = sheet["finally"]["within"].as_str().map_or("60s", |text| text);
     let now = crate::scenario::units::duration(now).unwrap_or_default();
@@ -49,7 +50,7 @@ fn patience(sheet: &Value, all: &mut Vec<Value>) {
 fn clients(sheet: &Value, all: &mut Vec<Value>) {
     for name in keys(&sheet["clients"]) {
         all.push(changed(sheet, |map| {
-            map["clients"].as_object_mut().expect("it has keys").shift_remove(&name);
+            map["clients"].as_object_mut().expect("`clients` has keys, so it is an object").shift_remove(&name);
         }));
     }
     for key in ["sometimes", "limit"] {
@@ -59,7 +60,7 @@ fn clients(sheet: &Value, all: &mut Vec<Value>) {
     }
     if sheet["finally"].get("expect").is_some() {
         all.push(changed(sheet, |map| {
-            map["finally"].as_object_mut().expect("it has keys").shift_remove("expect");
+            map["finally"].as_object_mut().expect("`finally` has a key, so it is an object").shift_remove("expect");
         }));
     }
 }
@@ -67,7 +68,7 @@ fn clients(sheet: &Value, all: &mut Vec<Value>) {
 fn topics(sheet: &Value, all: &mut Vec<Value>) {
     let topics = sheet["topics"].as_array().map_or(&[][..], Vec::as_slice);
     for at in 0..topics.len() {
-        all.push(changed(sheet, |map| drop(map["topics"].as_array_mut().expect("a list").remove(at))));
+        all.push(changed(sheet, |map| drop(map["topics"].as_array_mut().expect("`topics` has elements, so it is an array").remove(at))));
     }
     for (at, topic) in topics.iter().enumerate() {
         let set = |key: &str, value: Value| changed(sheet, |map| map["topics"][at][key] = value);
@@ -84,7 +85,7 @@ fn topics(sheet: &Value, all: &mut Vec<Value>) {
     }
 }
 
-/// Smaller numbers, the smallest first.
+/// Returns some smaller positive numbers, in ascending order.
 fn smaller(now: u64) -> Vec<u64> {
     let mut less: Vec<u64> =
         [1, now / 2, now.saturating_sub(1)].into_iter().filter(|n| *n > 0 && *n < now).collect();
@@ -122,7 +123,7 @@ fn nodes(sheet: &Value, all: &mut Vec<Value>) {
     }
 }
 
-/// Fewer nodes, and nothing that asks for more of them than there are.
+/// Removes nodes, and lowers the assignments and replication factors that would need them.
 fn without_nodes(sheet: &Value, role: &str, rest: Value, gone: &[u64]) -> Value {
     let mut sheet = sheet.clone();
     let left = match &rest {
@@ -137,7 +138,7 @@ fn without_nodes(sheet: &Value, role: &str, rest: Value, gone: &[u64]) -> Value 
                 for row in rows.iter_mut().filter_map(Value::as_array_mut) {
                     row.retain(|id| id.as_u64().is_none_or(|id| !gone.contains(&id)));
                 }
-                // Partitions that had fewer of the nodes that are gone.
+                // All partitions must have the same number of replicas, even those that lost fewer nodes.
                 let fewest = rows.iter().filter_map(|r| r.as_array().map(Vec::len)).min().unwrap_or(0);
                 rows.iter_mut().filter_map(Value::as_array_mut).for_each(|row| row.truncate(fewest));
             }
@@ -157,7 +158,7 @@ fn workloads(sheet: &Value, all: &mut Vec<Value>) {
                 |key: &str, value: Value| changed(sheet, |map| map["clients"][&name][&kind][key] = value);
             let unset = |key: &str| {
                 changed(sheet, |map| {
-                    map["clients"][&name][&kind].as_object_mut().expect("a client").shift_remove(key);
+                    map["clients"][&name][&kind].as_object_mut().expect("a client's definition is an object").shift_remove(key);
                 })
             };
             for key in ["count", "instances", "keys", "transaction_size"] {
@@ -188,7 +189,7 @@ fn settings(sheet: &Value, all: &mut Vec<Value>) {
     for key in ["network", "host", "config"] {
         if sheet["cluster"].get(key).is_some() {
             all.push(changed(sheet, |map| {
-                map["cluster"].as_object_mut().expect("it has keys").shift_remove(key);
+                map["cluster"].as_object_mut().expect("`cluster` has a key, so it is an object").shift_remove(key);
             }));
         }
     }
@@ -197,21 +198,21 @@ fn settings(sheet: &Value, all: &mut Vec<Value>) {
     for path in paths {
         for key in keys(sheet.pointer(&path).unwrap_or(&Value::Null)) {
             let mut less = sheet.clone();
-            let config = less.pointer_mut(&path).and_then(Value::as_object_mut).expect("it was found");
+            let config = less.pointer_mut(&path).and_then(Value::as_object_mut).expect("the pointer was collected from this document");
             config.shift_remove(&key);
             if config.is_empty() {
                 let parent = path
                     .strip_suffix("/config")
                     .and_then(|p| less.pointer_mut(p))
                     .and_then(Value::as_object_mut);
-                parent.expect("the object that has it").shift_remove("config");
+                parent.expect("the parent of a `config` key is an object").shift_remove("config");
             }
             all.push(less);
         }
     }
 }
 
-/// The places of all objects called `config`.
+/// Collects the JSON pointers of all objects named `config`.
 fn configs(value: &Value, path: &mut String, paths: &mut Vec<String>) {
     let inner: Vec<(String, &Value)> = match value {
         Value::Object(map) => {

@@ -1,4 +1,4 @@
-//! Tries smaller and smaller stories.
+//! The reduction loop, which tries ever smaller scenarios.
 
 use std::collections::BTreeSet;
 
@@ -14,44 +14,41 @@ use crate::runner::{self, RunError, RunOptions};
 use crate::scenario::{self, Duration, LoadError, VerbKind};
 use crate::sweep::pool::interrupted;
 
-/// How much may be spent.
+/// The resources that shrinking may use.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// Real time.
+    /// Wall-clock seconds.
     pub seconds: f64,
-    /// Candidates at once; 0: as many as there are cores.
+    /// The number of candidates to run in parallel; 0 means one per core.
     pub jobs: usize,
 }
 
-/// How far it is.
+/// The state of a reduction, with the size of the best scenario so far.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Progress {
-    /// Candidates that were run.
+    /// The number of candidates that were run.
     pub attempts: u64,
-    /// Steps of the best so far, waits among them.
+    /// The number of steps, including waits.
     pub steps: usize,
-    /// Its nodes.
     pub nodes: usize,
-    /// Its clients.
     pub clients: usize,
-    /// Its length.
     pub virtual_seconds: f64,
-    /// What is tried.
+    /// The name of the current phase.
     pub doing: &'static str,
 }
 
-/// What came of it.
+/// The result of shrinking.
 #[derive(Clone, Debug)]
 pub struct Shrunk {
-    /// The file.
+    /// The reduced scenario file.
     pub document: Value,
-    /// Its run.
+    /// The report of its run.
     pub report: RunReport,
-    /// Where it began: the fixed schedule before anything was taken away.
+    /// The size of the fixed schedule before any reduction.
     pub before: Progress,
-    /// Where it ended.
+    /// The size of the result.
     pub after: Progress,
-    /// Whether nothing smaller was found, rather than the time being up.
+    /// True if no smaller scenario was found; false if the time ran out.
     pub finished: bool,
 }
 
@@ -64,7 +61,7 @@ pub enum AttemptError {
     Run(#[from] RunError),
 }
 
-/// Runs a file; says why, if it cannot be run.
+/// Runs a scenario file. Returns an error if it cannot be run.
 pub fn attempt(document: &Value, seed: u64, limit: Option<Duration>) -> Result<Tried, AttemptError> {
     let sheet = scenario::parse("shrunk.json".as_ref(), document.to_string())?;
     let mut scenario = sheet.variant(None)?;
@@ -76,7 +73,8 @@ pub fn attempt(document: &Value, seed: u64, limit: Option<Duration>) -> Result<T
     Ok(Tried { report: outcome.report, waits: outcome.waits })
 }
 
-/// Shrinks a file whose run shows `goal`. `None` if it does not once its steps are fixed.
+/// Shrinks a scenario whose run reproduces `goal`. Returns `None` if the failure disappears once the steps
+/// are fixed.
 pub fn shrink(
     document: &Value,
     report: RunReport,
@@ -112,19 +110,21 @@ pub fn shrink(
     Some(Shrunk { document: reducer.best.document(), report: reducer.report, before, after, finished })
 }
 
-/// So long a cluster is waited for that does not come to rest, however short its story gets: as long as the run took.
+/// Returns the time, in nanoseconds, to wait for a cluster that does not settle: the length of the original
+/// run, however short the scenario gets.
 fn patience(report: &RunReport) -> u64 {
     if report.verdict == Verdict::Liveness { (report.virtual_seconds.ceil() * 1e9) as u64 } else { 0 }
 }
 
-/// The run of a file, if it shows the goal.
+/// Runs a scenario file, and returns the report if it reproduces the goal.
 fn shows(document: &Value, seed: u64, limit: Duration, goal: &Goal) -> Option<RunReport> {
     let tried = attempt(document, seed, Some(limit)).ok()?;
     goal.shown_by(&tried).then_some(tried.report)
 }
 
-/// The file with fixed steps: exact waits in place of ranges and expectations; failing that, with the expectation that
-/// went wrong; failing that, as it stands. What only takes long is told from what never comes by more patience.
+/// Returns the first fixed schedule that reproduces the goal. It tries exact waits in place of ranges and
+/// expectations, then also keeps the failed expectation. A longer final deadline is tried before the original
+/// one, to distinguish slow progress from none.
 fn first_story(
     document: &Value,
     report: &RunReport,
@@ -150,12 +150,12 @@ struct Reducer<'a> {
     goal: &'a Goal,
     seed: u64,
     limit: Duration,
-    /// Whether the goal is not reached if nothing happens: a smaller story whose expectation cannot hold at all shows
-    /// something else.
+    /// True if the goal is not reached without faults. Candidates must keep that property, since an
+    /// expectation that can never hold is a different failure.
     quiet: bool,
     pool: rayon::ThreadPool,
     out_of_time: Box<dyn Fn() -> bool>,
-    /// Hashes of the files that were run.
+    /// Hashes of the files that have been run.
     tried: BTreeSet<u64>,
     attempts: u64,
     best: FixedSteps,
@@ -184,7 +184,7 @@ impl Reducer<'_> {
         }
     }
 
-    /// Until nothing can be taken away any more (true), or the time is up.
+    /// Reduces until nothing more can be removed (returns true) or the time runs out.
     fn reduce(&mut self) -> bool {
         self.cut_off_after();
         loop {
@@ -209,7 +209,7 @@ impl Reducer<'_> {
         }
     }
 
-    /// Takes the first of the candidates that reaches the goal; says which one it was.
+    /// Adopts the first candidate that reaches the goal, and returns its index.
     fn first(&mut self, candidates: Vec<FixedSteps>) -> Option<usize> {
         let jobs = self.pool.current_num_threads();
         let mut fresh = Vec::new();
@@ -247,7 +247,7 @@ impl Reducer<'_> {
         }
     }
 
-    /// What happened after it went wrong had no part in it.
+    /// Removes the steps after the violation, which cannot have caused it.
     fn cut_off_after(&mut self) {
         let Some((name, _)) = &self.goal.violation else { return };
         let Some(found) = self.report.violations.iter().find(|v| v.name == *name) else { return };
@@ -271,7 +271,7 @@ impl Reducer<'_> {
         }
     }
 
-    /// Halves, quarters, … single events, the last first.
+    /// Removes halves, then quarters and so on down to single steps, starting from the end.
     fn events(&mut self, keep_time: bool) {
         let mut size = self.best.events.len().div_ceil(2).max(1);
         loop {
@@ -290,7 +290,7 @@ impl Reducer<'_> {
         }
     }
 
-    /// Two events that only go together: a kill and the start after it.
+    /// Removes pairs of steps that can only go together, such as a kill and the following start.
     fn pairs(&mut self) {
         loop {
             let mut candidates = Vec::new();
@@ -309,7 +309,7 @@ impl Reducer<'_> {
         }
     }
 
-    /// Steps at the same instant are fewer lines, and a shorter story.
+    /// Removes delays, which makes the file shorter and the run faster.
     fn no_waits(&mut self) {
         let with = |story: &FixedSteps, at: usize| {
             let mut story = story.clone();
@@ -328,7 +328,7 @@ impl Reducer<'_> {
         }
     }
 
-    /// Everything else, as long as anything can be taken away.
+    /// Reduces the cluster, topics and clients until nothing more can be removed.
     fn parts(&mut self) {
         loop {
             let (mut at, mut any) = (0, false);
@@ -339,7 +339,8 @@ impl Reducer<'_> {
                 }
                 let with = |sheet: Value| FixedSteps { sheet, ..self.best.clone() };
                 match self.first(sheets.into_iter().skip(at).map(with).collect()) {
-                    // What came before was tried with the larger sheet, and is again in the next round.
+                    // Earlier candidates were tried on the larger file, and are tried again in the next
+                    // round.
                     Some(taken) => (at, any) = (at + taken, true),
                     None => break,
                 }
@@ -350,13 +351,13 @@ impl Reducer<'_> {
         }
     }
 
-    /// The shortest round time before each event with which it still goes wrong.
+    /// Replaces each delay by the shortest round duration that still reproduces the failure.
     fn durations(&mut self) {
         for at in (0..=self.best.events.len()).rev() {
             let now = self.best.gap(at);
             let round = (6..12).flat_map(|power| [1, 2, 5].map(|digit| digit * 10_u64.pow(power)));
             let mut times: Vec<u64> = round.filter(|time| *time < now).collect();
-            // If none of them does: the same, to a second, a tenth of it, …
+            // If none of these works, round the delay to a second, a tenth of a second, and so on.
             for unit in [1_000_000_000, 100_000_000, 10_000_000, 1_000_000, 1_000] {
                 times.extend([now / unit * unit, now.div_ceil(unit) * unit].into_iter().filter(|t| *t > 0));
             }
@@ -371,7 +372,7 @@ impl Reducer<'_> {
         }
     }
 
-    /// Two steps that do the same to two nodes are one.
+    /// Merges adjacent steps that apply the same verb to different nodes.
     fn join(&mut self) {
         let mut at = 1;
         while at < self.best.events.len() {
@@ -389,12 +390,12 @@ impl Reducer<'_> {
     }
 }
 
-/// How many digits a duration is written with.
+/// Returns the number of digits in a formatted duration.
 fn digits(ns: u64) -> usize {
     super::fixed_steps::span(ns).chars().filter(char::is_ascii_digit).count()
 }
 
-/// All texts of a step: who it is about, among others.
+/// Returns all strings in a step, which include the names of its targets.
 fn names(step: &Value) -> BTreeSet<String> {
     fn collect(value: &Value, names: &mut BTreeSet<String>) {
         match value {
@@ -413,7 +414,7 @@ fn names_disjoint(known: &BTreeSet<String>, step: &Value) -> bool {
     names(step).is_disjoint(known)
 }
 
-/// One step for two with the same verb on nodes, if nothing else is different.
+/// Merges two steps with the same verb on nodes, if they differ only in their targets.
 fn joined(first: &Value, second: &Value) -> Option<Value> {
     let (a, b) = (first.as_object()?, second.as_object()?);
     let mut verbs = VerbKind::ALL.iter().filter(|verb| verb.takes_processes()).map(|verb| verb.word());

@@ -1,10 +1,10 @@
-//! A scenario as the text of a file: what fits into a line stands in one.
+//! Formats a scenario as JSON text. Values that fit on one line are not broken up.
 
 use serde_json::Value;
 
 const WIDTH: usize = 110;
 
-/// The text, a line break behind it.
+/// Returns the formatted document, with a trailing newline.
 pub fn text(document: &Value) -> String {
     let mut text = String::new();
     put(document, 0, true, &mut text);
@@ -31,7 +31,7 @@ fn put(value: &Value, indent: usize, outermost: bool, text: &mut String) {
         if let Some(key) = key {
             text.push_str(&format!("{}: ", Value::from(key.as_str())));
         }
-        // Steps are read from top to bottom.
+        // Top-level arrays, such as the steps, get one element per line.
         let list = outermost && value.as_array().is_some_and(|list| list.len() > 1);
         put(value, indent + 2, list, text);
     }

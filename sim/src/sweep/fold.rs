@@ -1,4 +1,4 @@
-//! Adds up the lines of a sweep without keeping them: memory does not grow with the number of runs.
+//! Aggregates the runs of a sweep without keeping them, so memory does not grow with their number.
 
 use std::collections::BTreeMap;
 
@@ -9,17 +9,17 @@ use super::line::Line;
 use super::plan::Plan;
 use crate::checkers::Checker;
 
-/// So many runs that did not pass are kept to be shown: those of the lowest seeds.
+/// The number of failed runs that are kept for display: those with the lowest seeds.
 pub const SHOWN: usize = 10;
 
-/// What came of a sweep. The order in which lines are added does not matter.
+/// The aggregate of a sweep's runs. The order in which they are added does not matter.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Fold {
-    /// How many runs.
+    /// The number of runs.
     pub runs: u64,
-    /// Verdicts by case.
+    /// The number of runs for each case and verdict.
     pub verdicts: BTreeMap<(usize, Verdict), u64>,
-    /// What was found, by the checker's name.
+    /// The findings by checker name.
     pub violations: BTreeMap<String, Tally>,
     /// The number of runs that passed although acknowledged messages were lost.
     pub passed_with_loss: u64,
@@ -27,9 +27,9 @@ pub struct Fold {
     pub passed_with_duplicates: u64,
     /// The first runs that did not pass, by seed and case.
     pub failing: BTreeMap<(u64, usize), Line>,
-    /// In how many runs each kind of domain event was seen.
+    /// The number of runs in which each kind of domain event occurred.
     pub events: BTreeMap<String, u64>,
-    /// The states that clusters were in.
+    /// An estimate of the distinct cluster states.
     pub states: Sketch,
     /// Virtual time in milliseconds.
     pub virtual_ms: u64,
@@ -38,14 +38,13 @@ pub struct Fold {
     sum: [u64; 4],
 }
 
-/// How often a checker found something.
+/// The number of runs in which a checker fired.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Tally {
-    /// In so many runs.
     pub runs: u64,
-    /// In so many of them the configuration had ruled it out.
+    /// The number of these runs in which a guarantee was broken.
     pub promised: u64,
-    /// The first run: seed and case.
+    /// The seed and case of the first run.
     pub first: (u64, usize),
 }
 
@@ -97,14 +96,14 @@ impl Fold {
         }
     }
 
-    /// The digest of all runs: the sum of their hashes.
+    /// Returns the digest of the sweep: the sum of the runs' hashes.
     pub fn digest(&self) -> String {
         let bytes: Vec<String> =
             self.sum.iter().flat_map(|word| word.to_le_bytes()).map(|b| format!("{b:02x}")).collect();
         format!("b3{}", bytes.concat())
     }
 
-    /// The verdict that decides the exit code.
+    /// Returns the verdict that decides the exit code.
     pub fn worst(&self) -> Verdict {
         self.verdicts
             .keys()
@@ -113,12 +112,12 @@ impl Fold {
             .unwrap_or(Verdict::Pass)
     }
 
-    /// How many runs ended so.
+    /// Returns the number of runs with this verdict.
     pub fn count(&self, verdict: Verdict) -> u64 {
         self.verdicts.iter().filter(|((_, v), _)| *v == verdict).map(|(_, count)| count).sum()
     }
 
-    /// The events that the cases' `sometimes` name and no run reached.
+    /// Returns the events that a case lists in `sometimes` and that no run reached.
     pub fn sometimes_missed(&self, plan: &Plan) -> Vec<String> {
         let mut missed: Vec<String> = plan.cases.iter().flat_map(|c| c.scenario.sometimes.clone()).collect();
         missed.retain(|name| !self.events.contains_key(name));
@@ -128,7 +127,7 @@ impl Fold {
     }
 }
 
-/// Which verdict decides a sweep's exit code.
+/// Ranks the verdicts. The highest one decides a sweep's exit code.
 pub fn severity(verdict: Verdict) -> u8 {
     match verdict {
         Verdict::Pass | Verdict::Interrupted => 0,

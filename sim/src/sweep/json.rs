@@ -110,8 +110,8 @@ fn violation<'a>(plan: &'a Plan, name: &'a str, tally: &Tally) -> Violation<'a> 
     Violation { name, runs: tally.runs, promised: tally.promised, first }
 }
 
-fn ended(ended: Ended) -> &'static str {
-    match ended {
+fn ended(reason: Ended) -> &'static str {
+    match reason {
         Ended::Done => "done",
         Ended::Enough => "until-violation",
         Ended::OutOfTime => "budget",

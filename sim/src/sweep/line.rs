@@ -1,4 +1,5 @@
-//! What is kept of one run of a sweep: a line of JSON that other programs read, and that parts are merged from.
+//! The summary of one run of a sweep. It is written as a line of JSON, which other programs read and from
+//! which shards are merged.
 
 use std::collections::BTreeSet;
 
@@ -9,59 +10,54 @@ use serde_json::{Map, Value};
 
 use super::plan::Plan;
 
-/// A run.
+/// The result of one run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Line {
-    /// The case's place in the plan.
+    /// Index of the case in the plan.
     pub case: usize,
-    /// The seed.
     pub seed: u64,
-    /// How it ended.
     pub verdict: Verdict,
-    /// Why, in words; empty if it passed.
+    /// The reason for the failure; empty if the run passed.
     pub why: String,
     /// `b3…`; empty if the run has none.
     pub digest: String,
-    /// Virtual time.
     pub virtual_seconds: f64,
     /// Frames delivered.
     pub frames: u64,
-    /// What the checkers found.
     pub violations: Vec<Found>,
     /// Names of the domain events.
     pub events: BTreeSet<String>,
-    /// The states that the cluster was in.
+    /// An estimate of the distinct cluster states.
     pub states: Sketch,
-    /// The line of the scenario's file that a failure is shown at.
+    /// The line of the scenario file at which a failure is reported.
     pub place: usize,
 }
 
-/// Why a line cannot be added to a sweep.
+/// The reason why a line cannot be merged into a sweep.
 #[derive(Debug, thiserror::Error)]
 pub enum LineError {
     #[error("not a line of JSON: {0}")]
     NotJson(serde_json::Error),
     /// A key is absent, or its value has another type.
-    #[error("the line of a run lacks \"{0}\"")]
+    #[error("the run's line has no valid field \"{0}\"")]
     MissingKey(&'static str),
-    #[error("seed {seed} with variant {} and matrix {matrix} is no run of this sweep", variant.as_deref().unwrap_or("none"))]
+    #[error("seed {seed} with variant {} and matrix {matrix} is not a run of this sweep", variant.as_deref().unwrap_or("none"))]
     NotInPlan { seed: u64, variant: Option<String>, matrix: Box<Value> },
-    #[error("this run is of another scenario, or was made with other --set or --mutant options")]
+    #[error("this run belongs to another scenario, or was made with other --set or --mutant options")]
     OtherScenario,
 }
 
-/// Something that a checker found.
+/// The summary of a finding.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Found {
-    /// The checker.
     pub name: String,
-    /// Whether the configuration ruled it out.
+    /// True if a guarantee was broken.
     pub promised: bool,
     /// A partition, a client, the quorum.
     pub subject: String,
-    /// When, in virtual seconds.
+    /// The time of the first occurrence, in virtual seconds.
     pub at_seconds: f64,
-    /// How many.
+    /// The number of occurrences.
     pub count: u64,
 }
 
@@ -94,7 +90,7 @@ struct FoundJson<'a> {
     count: u64,
 }
 
-/// Why a run did not pass, in words.
+/// Describes why a run did not pass.
 pub fn why(report: &RunReport) -> String {
     let failed_step = report.steps.iter().find(|s| s.held == Some(false));
     match (&report.why, failed_step, report.violations.iter().find(|v| v.promised)) {
@@ -106,7 +102,7 @@ pub fn why(report: &RunReport) -> String {
 }
 
 impl Line {
-    /// Of a run with a report.
+    /// Summarizes a run from its report.
     pub fn of(case: usize, report: &RunReport) -> Line {
         let violations = report.violations.iter().map(|v| Found {
             name: v.name.clone(),
@@ -130,7 +126,7 @@ impl Line {
         }
     }
 
-    /// Of a run without one.
+    /// Summarizes a run that ended without a report.
     pub fn failed(case: usize, seed: u64, verdict: Verdict, why: String) -> Line {
         Line {
             case,
@@ -147,7 +143,7 @@ impl Line {
         }
     }
 
-    /// The JSON object. It holds nothing that differs between two machines.
+    /// Returns the JSON object, which contains nothing machine-dependent.
     pub fn to_json(&self, plan: &Plan) -> Value {
         let case = &plan.cases[self.case];
         let reproduce = (self.verdict != Verdict::Pass).then(|| plan.reproduce(self.seed, self.case));
@@ -171,10 +167,11 @@ impl Line {
         reports::json::to_value(&json)
     }
 
-    /// Reads what [`Line::to_json`] wrote. An error says what is missing or does not belong to the plan.
+    /// Parses the output of [`RunSummary::to_json`]. An error names what is missing or does not belong to the
+    /// plan.
     pub fn parse(text: &str, plan: &Plan) -> Result<Line, LineError> {
         let value: Value = serde_json::from_str(text).map_err(LineError::NotJson)?;
-        // Lines of older builds do not say what they are of.
+        // Lines from older builds have no fingerprint of the scenario.
         match value["of"].as_str() {
             Some(of) if of != plan.of => Err(LineError::OtherScenario),
             _ => Line::read(&value, plan),
@@ -236,7 +233,7 @@ impl Found {
     }
 }
 
-/// To the millisecond.
+/// Rounds seconds to the millisecond.
 pub fn round(seconds: f64) -> f64 {
     (seconds * 1e3).round() / 1e3
 }

@@ -1,8 +1,8 @@
-//! Reads the lines of parts that were run elsewhere and adds them up, as if they had been run here.
+//! Merges the result files of shards that ran elsewhere, as if the whole sweep had run here.
 //!
-//! A run that stands in several files (a part that was run again because its worker was lost) counts once, and must
-//! have the same digest in all of them. If the two are of different builds, that is an error of the input and no lack of
-//! determinism. What is missing is named.
+//! A run that appears in several files (a shard was repeated because its worker was lost) counts once, and
+//! must have the same digest in all of them. A difference between two builds is an input error, not
+//! nondeterminism. Missing runs are reported.
 
 use std::io::BufRead;
 use std::path::{Path, PathBuf};
@@ -15,23 +15,22 @@ use super::line::{Line, LineError};
 use super::plan::Plan;
 use crate::text::{self, NotRead};
 
-/// So many runs may be merged at once: two gibibytes.
+/// Maximum number of runs in one merge, which takes 2 GiB of memory.
 const MOST: u64 = 1 << 28;
 
-/// What the files hold.
+/// The combined contents of the files.
 #[derive(Debug, Default)]
 pub struct Merged {
-    /// The sum.
     pub fold: Fold,
-    /// How many runs of the plan stand in no file, and the seed of the first.
+    /// The number of planned runs that are in no file, and the seed of the first.
     pub missing: Option<(u64, u64)>,
-    /// How many stood in several files.
+    /// The number of runs that appeared more than once.
     pub repeated: u64,
     /// The builds that wrote the lines, in the order of their first lines.
     pub builds: Vec<String>,
 }
 
-const RUN_AGAIN: &str = "run that part again; its file is written anew";
+const RUN_AGAIN: &str = "run that part again to rewrite its file";
 
 /// Why files cannot be merged.
 #[derive(Debug, thiserror::Error)]
@@ -55,7 +54,7 @@ pub enum BadLine {
     Io(#[from] std::io::Error),
     #[error("not UTF-8 text: {0}")]
     NotUtf8(#[from] std::str::Utf8Error),
-    #[error("the line has no end: the file is cut off")]
+    #[error("the last line is incomplete: the file is cut off")]
     Truncated,
     #[error(transparent)]
     Invalid(LineError),
@@ -83,7 +82,7 @@ const UNNAMED_BUILD: &str = "highwater 0.1.0";
 /// Adds up the lines of files. An error names the file, the line and a remedy.
 pub fn merge(plan: &Plan, files: &[PathBuf]) -> Result<Merged, MergeError> {
     let mut merged = Merged::default();
-    // Eight bytes a run, to tell whether it is there and whether a second one is the same.
+    // Eight bytes per run record whether it was seen, and with which result.
     let size = plan.whole();
     if size > MOST {
         return Err(MergeError::TooManyRuns { runs: size });
@@ -147,7 +146,7 @@ fn read(
             break;
         }
         let text = std::str::from_utf8(&bytes).map_err(|error| located(error.into()))?;
-        // Files that were joined or edited have empty lines.
+        // Concatenated or edited files may have empty lines.
         if text.trim().is_empty() {
             continue;
         }

@@ -1,12 +1,13 @@
 //! Sweeps: one scenario over many seeds, all its variants and a matrix of options, on several cores or machines.
 //!
-//! [`plan`] says which runs there are and numbers them; [`pool`] makes them, so many at once, and hands them over in
-//! the order of their numbers; [`mod@line`] is what is kept of one, a line of JSON; [`fold`] adds lines up without keeping
-//! them; [`merge`] reads the lines of parts that others ran; [`show`] prints what came of it.
+//! [`plan`] enumerates and numbers the runs. [`pool`] executes them in parallel and delivers the results in
+//! order. [`summary`] is the result of one run as a line of JSON, and [`totals`] aggregates these without
+//! keeping them. [`merge`] reads the results of shards that ran elsewhere, and [`show`] prints the outcome.
 //!
-//! **The digest of a sweep** is a sum. Each run gives the BLAKE3 hash of its variant, its options, its seed and its own
-//! digest, and the hashes are added as four 64-bit little-endian words each, carries dropped. So it is the same in
-//! whatever order and on however many machines the runs are made, and the digests of parts add up to that of the whole.
+//! **The digest of a sweep** is a sum. Each run contributes the BLAKE3 hash of its variant, options, seed and
+//! own digest, and the hashes are added as four 64-bit little-endian words with wrapping. The digest is thus
+//! independent of the order of the runs and of the number of machines, and the digests of shards add up to
+//! that of the whole sweep.
 
 pub mod fold;
 pub mod json;

@@ -1,4 +1,5 @@
-//! Which runs a sweep has: seeds x variants x a matrix of options, and the part of them that is this process's.
+//! Enumerates the runs of a sweep (seeds x variants x a matrix of options) and the shard that this process
+//! executes.
 
 use std::sync::Arc;
 
@@ -19,29 +20,27 @@ pub struct Plan {
     pub seeds: (u64, u64),
     /// The variants and options that each seed runs.
     pub cases: Vec<Case>,
-    /// The so-manieth of so many parts; each has every so-manieth seed.
+    /// The 1-based index of this shard and the number of shards. Seeds are assigned round-robin.
     pub shard: (u64, u64),
-    /// What tells this scenario with these overrides from others ([`Sheet::mark`]).
+    /// A hash that identifies the scenario together with its overrides.
     pub of: String,
 }
 
 /// A variant with options of the matrix.
 #[derive(Clone, Debug)]
 pub struct Case {
-    /// What is run.
     pub scenario: Arc<Scenario>,
-    /// The variant.
     pub variant: Option<String>,
-    /// What the matrix sets, by pointer.
+    /// The values that the matrix sets, by JSON pointer.
     pub matrix: Map<String, Value>,
-    /// The options of `highwater run` that make this case.
+    /// The options of `highwater run` that select this case.
     pub arguments: String,
 }
 
 impl Case {
-    /// Its name in a table: the variant, and what the matrix sets.
+    /// Returns the name for tables: the variant, followed by the matrix values.
     pub fn name(&self) -> String {
-        let mut name = self.variant.clone().unwrap_or_else(|| "(as it stands)".to_owned());
+        let mut name = self.variant.clone().unwrap_or_else(|| "(no variant)".to_owned());
         for (pointer, value) in &self.matrix {
             name.push_str(&format!(" {pointer}={}", plain(value)));
         }
@@ -49,14 +48,14 @@ impl Case {
     }
 }
 
-/// A value as it is written behind `--set POINTER=`.
+/// Formats a value as it is written after `--set POINTER=`.
 fn plain(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
 /// An argument of `--matrix` that is not of the form `POINTER=V1,V2`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("expected a place and its values, such as /topics/0/config/min.insync.replicas=1,2")]
+#[error("expected a JSON pointer and its values, such as /topics/0/config/min.insync.replicas=1,2")]
 pub struct InvalidAxis;
 
 /// A run of a sweep that cannot be made.
@@ -69,7 +68,7 @@ pub struct SeedError {
     pub reproduce: String,
 }
 
-/// `POINTER=V1,V2`: values in turn. Commas inside brackets, braces and quotes belong to a value.
+/// Parses a matrix axis, `POINTER=V1,V2`. Commas inside brackets, braces and quotes belong to a value.
 pub fn axis(text: &str) -> Result<(String, Vec<String>), InvalidAxis> {
     let (pointer, values) =
         text.split_once('=').filter(|(p, v)| p.starts_with('/') && !v.is_empty()).ok_or(InvalidAxis)?;
@@ -87,12 +86,12 @@ pub fn axis(text: &str) -> Result<(String, Vec<String>), InvalidAxis> {
             }
             _ => {}
         }
-        parts.last_mut().expect("one at least").push(c);
+        parts.last_mut().expect("the list of values starts with one element").push(c);
     }
     Ok((pointer.to_owned(), parts))
 }
 
-/// The product of a matrix: each a list of `POINTER=VALUE`.
+/// Returns the cells of a matrix, each as a list of pointers and values.
 fn product(axes: &[(String, Vec<String>)]) -> Vec<Vec<(String, String)>> {
     let mut cells = vec![Vec::new()];
     for (pointer, values) in axes {
@@ -108,7 +107,7 @@ fn product(axes: &[(String, Vec<String>)]) -> Vec<Vec<(String, String)>> {
     cells
 }
 
-/// The variant that is named (`none`: the sheet as it stands), or all of them.
+/// Returns the named variant (`none` is the base scenario), or all variants.
 pub fn variants(sheet: &Sheet, named: Option<&str>) -> Vec<Option<String>> {
     match named {
         Some("none") => vec![None],
@@ -117,8 +116,8 @@ pub fn variants(sheet: &Sheet, named: Option<&str>) -> Vec<Option<String>> {
     }
 }
 
-/// The cases of a scenario: each variant with each cell of the matrix. `apply` makes the scenario of a variant with
-/// overrides; `also` are options of the command line that go with each of them.
+/// Returns the cases of a scenario: each variant with each cell of the matrix. `apply` builds the scenario
+/// for a variant and overrides; `extra_arguments` is appended to the command line of each case.
 pub fn cases<E>(
     variants: &[Option<String>],
     overrides: &[String],
@@ -146,46 +145,46 @@ pub fn cases<E>(
 }
 
 impl Plan {
-    /// How many runs all parts have together.
+    /// Returns the number of runs in all shards together.
     pub fn whole(&self) -> u64 {
         (self.seeds.1 - self.seeds.0).saturating_add(1).saturating_mul(self.cases.len() as u64)
     }
 
-    /// How many seeds this part has.
+    /// Returns the number of seeds in this shard.
     fn own_seeds(&self) -> u64 {
         let (index, parts) = self.shard;
         (self.seeds.1 - self.seeds.0).saturating_add(1).saturating_sub(index - 1).div_ceil(parts)
     }
 
-    /// How many runs this part has.
+    /// Returns the number of runs in this shard.
     pub fn len(&self) -> u64 {
         self.own_seeds() * self.cases.len() as u64
     }
 
-    /// Whether this part has none.
+    /// Returns true if this shard has no runs.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// The seed and the case's place of a run of this part.
+    /// Returns the seed and the case index of a run of this shard.
     pub fn at(&self, number: u64) -> (u64, usize) {
         let cases = self.cases.len() as u64;
         let (index, parts) = self.shard;
         (self.seeds.0 + (index - 1) + number / cases * parts, (number % cases) as usize)
     }
 
-    /// A run's place among those of all parts.
+    /// Returns the index of a run among those of all shards.
     pub fn place(&self, seed: u64, case: usize) -> u64 {
         (seed - self.seeds.0) * self.cases.len() as u64 + case as u64
     }
 
-    /// The line that reproduces a run.
+    /// Returns the command line that reproduces a run.
     pub fn reproduce(&self, seed: u64, case: usize) -> String {
         let file = file_word(self.scenario.as_ref());
         format!("highwater run {file} --seed {seed}{}", self.cases[case].arguments)
     }
 
-    /// Makes a run. An error is a world that cannot be built.
+    /// Executes a run. Returns an error if its world cannot be built.
     pub fn run(&self, number: u64) -> Result<Line, SeedError> {
         let (seed, case) = self.at(number);
         let reproduce = self.reproduce(seed, case);

@@ -1,7 +1,7 @@
-//! Makes numbered runs, so many at once, and hands them over in the order of their numbers.
+//! Executes numbered runs in parallel and delivers their results in order.
 //!
-//! Whoever is far ahead of the slowest waits, so that what is finished and cannot be handed over yet stays small. What
-//! a sweep does with its runs thus depends on their order alone, not on how many ran at once.
+//! A worker that is far ahead of the slowest run waits, which bounds the buffer of undelivered results. The
+//! outcome of a sweep depends only on the order of its runs, not on the degree of parallelism.
 
 use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -13,29 +13,29 @@ use wire::sorted::SortedMap;
 
 use crate::runner::stopwatch;
 
-/// So many runs may be ahead of the slowest.
+/// Maximum distance by which a run may be ahead of the oldest undelivered one.
 const AHEAD: u64 = 256;
-/// How often it is looked whether somebody wants to stop.
+/// Interval between checks for an interrupt and for the time budget.
 const LOOK: Duration = Duration::from_millis(50);
 
-/// Why a sweep ended.
+/// The reason why a sweep ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Ended {
-    /// All runs were made.
+    /// All runs were executed.
     Done,
-    /// Whoever took the runs wanted no more.
+    /// The consumer of the results asked to stop.
     Enough,
-    /// The time was up.
+    /// The time budget was spent.
     OutOfTime,
-    /// Nobody reads standard output any more.
+    /// Standard output was closed.
     Unread,
-    /// ^C.
+    /// The user pressed Ctrl-C.
     Interrupted,
 }
 
 static STOP: AtomicBool = AtomicBool::new(false);
 
-/// From now on ^C asks to stop; a second one ends the process.
+/// Installs the Ctrl-C handler: the first signal requests a stop, and a second one exits the process.
 pub fn listen() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
@@ -44,7 +44,7 @@ pub fn listen() {
                 std::process::exit(130);
             }
         };
-        // Somebody else's handler in this process stays: then nobody is interrupted here.
+        // If the process already has a handler, it stays in place and sweeps cannot be interrupted.
         #[cfg(not(target_family = "wasm"))]
         let _ = ctrlc::set_handler(heard);
         #[cfg(target_family = "wasm")]
@@ -52,12 +52,12 @@ pub fn listen() {
     });
 }
 
-/// Whether somebody asked to stop.
+/// Returns true if Ctrl-C was pressed.
 pub fn interrupted() -> bool {
     STOP.load(Ordering::SeqCst)
 }
 
-/// What the threads share.
+/// The state that the worker threads share.
 #[derive(Default)]
 struct Shared {
     next: AtomicU64,
@@ -67,18 +67,18 @@ struct Shared {
 }
 
 impl Shared {
-    /// The number of the next run, once it is not too far ahead.
+    /// Returns the number of the next run, and blocks while it is too far ahead.
     fn take(&self, all: u64) -> Option<u64> {
         let number = self.next.fetch_add(1, Ordering::SeqCst);
-        let mut handed = self.handed.lock().expect("nobody panics while holding it");
+        let mut handed = self.handed.lock().expect("no thread panics while holding the delivery counter");
         while number >= *handed + AHEAD && !self.enough.load(Ordering::SeqCst) {
-            handed = self.moved.wait(handed).expect("nobody panics while holding it");
+            handed = self.moved.wait(handed).expect("no thread panics while holding the delivery counter");
         }
         (number < all && !self.enough.load(Ordering::SeqCst)).then_some(number)
     }
 
     fn handed(&self, count: u64) {
-        *self.handed.lock().expect("nobody panics while holding it") = count;
+        *self.handed.lock().expect("no thread panics while holding the delivery counter") = count;
         self.moved.notify_all();
     }
 
@@ -99,14 +99,16 @@ pub enum PoolError<E> {
     Run(E),
 }
 
-/// Threads for so many jobs, or one for each core if it is 0. Thousands of them would only use up the system's.
+/// Builds a pool of `jobs` threads, or of one per core if it is 0. The number is capped so as not to exhaust
+/// the system's threads.
 pub fn threads(jobs: usize) -> Result<rayon::ThreadPool, rayon::ThreadPoolBuildError> {
     const MOST: usize = 512;
     rayon::ThreadPoolBuilder::new().num_threads(jobs.min(MOST)).build()
 }
 
-/// Makes `count` runs with so many threads (0: as many as there are cores), within so many seconds. `each` takes them in
-/// order; after ^C it also takes those that are finished behind a gap. An error is a world that cannot be built.
+/// Executes `count` runs on `jobs` threads (0 means one per core) within `budget` seconds. `on_result`
+/// receives the results in order; after Ctrl-C it also receives those that finished after a gap. Returns an
+/// error if a world cannot be built.
 pub fn run<T: Send + 'static, E: Send + 'static>(
     count: u64,
     make: impl Fn(u64) -> Result<T, E> + Send + Sync + 'static,
@@ -118,7 +120,7 @@ pub fn run<T: Send + 'static, E: Send + 'static>(
     let pool = threads(jobs).map_err(PoolError::Threads)?;
     let (shared, (send, finished)) = (Arc::new(Shared::default()), mpsc::channel());
     let theirs = shared.clone();
-    // The threads are left alone after ^C: what they have begun is not waited for.
+    // After Ctrl-C the threads are abandoned: their current runs are not awaited.
     pool.spawn_broadcast(move |_| {
         while let Some(number) = theirs.take(count) {
             if send.send((number, make(number))).is_err() {

@@ -11,21 +11,20 @@ use super::plan::Plan;
 use super::pool::Ended;
 use crate::coverage::kinds;
 
-/// What is known of a sweep besides its sum.
+/// The information about a sweep besides its totals.
 #[derive(Clone, Copy, Debug)]
 pub struct About {
-    /// How many runs were planned.
+    /// The number of planned runs.
     pub planned: u64,
-    /// Why it ended.
     pub ended: Ended,
-    /// Whether it looks for a run that does not pass, and need not make all of them.
+    /// True if the sweep searches for a failing run, and so need not execute all runs.
     pub search: bool,
-    /// Real time.
+    /// Elapsed wall-clock time.
     pub wall_seconds: f64,
 }
 
 impl About {
-    /// Whether runs were not made that should have been.
+    /// Returns true if runs are missing that should have been executed.
     pub fn lacks_runs(&self, fold: &Fold) -> bool {
         let wanted = match self.ended {
             Ended::Done | Ended::Interrupted => true,
@@ -35,19 +34,19 @@ impl About {
         wanted && fold.runs < self.planned
     }
 
-    /// Why it ended before its last run, in words.
+    /// Describes why the sweep ended before its last run.
     fn why(&self) -> Option<&'static str> {
         match self.ended {
             Ended::Done => None,
             Ended::Enough => Some("stopped at the first run that did not pass (--until-violation)"),
-            Ended::OutOfTime => Some("the time was up (--budget)"),
+            Ended::OutOfTime => Some("stopped early: the time budget (--budget) ran out"),
             Ended::Interrupted => Some("interrupted"),
             Ended::Unread => Some("the output was closed"),
         }
     }
 }
 
-/// The page.
+/// Renders the summary for the terminal.
 pub fn page(plan: &Plan, fold: &Fold, about: &About) -> String {
     let mut page = String::new();
     verdicts(&mut page, plan, fold);
@@ -202,7 +201,7 @@ pub fn suite(plan: &Plan, fold: &Fold, about: &About, file: String) -> Suite {
     Suite { name: plan.scenario.clone(), file, seconds: about.wall_seconds, cases }
 }
 
-/// A case that fails because runs are missing, of which nobody knows whether they would have passed.
+/// Returns a failing test case for the missing runs, whose outcome is unknown.
 fn unfinished(fold: &Fold, about: &About) -> CiCase {
     let why = about.why().unwrap_or("the others are in none of the files");
     let failure = Failure {

@@ -1,45 +1,45 @@
-//! The one heap of everything that will happen, taken in (time, sequence) order.
+//! The event queue: all future events, ordered by (time, sequence number).
 //!
-//! Keys are small and `Copy`; what they are about lies with its owner (a connection's queue, a process's slot), which
-//! also knows when a key has become stale. Equal times are taken in the order in which the keys' sequence numbers were
-//! drawn.
+//! Keys are small and `Copy`. An event's data stays with its owner (a connection's queue, a process's slot),
+//! which also detects when a key has become stale. Events at the same time are ordered by the sequence
+//! numbers of their keys.
 
 use std::cmp::{Ordering, Reverse};
 use std::collections::BinaryHeap;
 
 use super::time::SimTime;
 
-/// What a key is about. The meaning of the two words beside it goes with the kind.
+/// The kind of an event, which determines the meaning of the key's operands `(a, b)`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Kind {
-    /// The head of a connection's direction arrives: (end that sent it, generation).
+    /// The first queued item of one direction of a connection arrives: (sending end, generation).
     Arrive,
-    /// A connection request arrives: (initiating end, generation).
+    /// A SYN arrives: (initiating end, generation).
     Syn,
-    /// The answer to it arrives: (initiating end, generation).
+    /// The SYN-ACK arrives: (initiating end, generation).
     SynAck,
-    /// The refusal of it arrives: (initiating end, generation).
+    /// The refusal of a SYN arrives: (initiating end, generation).
     SynRefused,
-    /// Nobody answered it yet: (initiating end, generation).
+    /// An unanswered SYN is retransmitted: (initiating end, generation).
     SynRetry,
-    /// A stalled direction is tried again: (sending end, generation).
+    /// A stalled direction is retried: (sending end, generation).
     Retransmit,
-    /// Acknowledgements make room in a direction: (sending end, generation).
+    /// Acknowledgements free buffer space in a direction: (sending end, generation).
     Drain,
-    /// A reset comes back to a sender whose peer is gone: (sending end, generation).
+    /// A reset reaches a sender whose peer is gone: (sending end, generation).
     ResetBack,
     /// A process is no longer busy: (process, incarnation).
     Wake,
-    /// A process's deadline: (process, incarnation).
+    /// A process's deadline expires: (process, incarnation).
     Timer,
-    /// A process listens: (process, incarnation).
+    /// A process has finished starting and begins to listen: (process, incarnation).
     Boot,
-    /// A sync or replace ends: (host, ticket).
+    /// A sync or replace completes: (host, ticket).
     SyncDone,
-    /// Something begins to be wrong with a disk: (host, fault).
+    /// A delayed disk fault starts: (host, fault).
     FaultBegins,
-    /// Whoever drives the world asked to be told: (token, 0).
+    /// An alarm set by the driver of the world fires: (token, 0).
     Alarm,
 }
 
@@ -63,22 +63,22 @@ const KINDS: [Kind; 14] = [
 const KIND_BITS: u32 = 4;
 const _: () = assert!(KINDS.len() <= 1 << KIND_BITS);
 
-/// A sequence number: the order among equal times.
+/// A sequence number, which orders events at the same time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Seq(u64);
 
-/// One thing that will happen.
+/// A scheduled event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Key {
     at: u64,
     seq_and_kind: u64,
-    /// First word, see [`Kind`].
+    /// First operand; see [`Kind`].
     pub a: u32,
-    /// Second word, see [`Kind`].
+    /// Second operand; see [`Kind`].
     pub b: u32,
 }
 
-/// Sequence numbers are unique, so the two words need no comparison.
+/// Sequence numbers are unique, so the operands need not be compared.
 impl Ord for Key {
     #[inline(always)]
     fn cmp(&self, other: &Key) -> Ordering {
@@ -92,7 +92,7 @@ impl PartialOrd for Key {
         Some(self.cmp(other))
     }
 
-    /// The heap compares with `le` and `ge`, which need no `Ordering` this way.
+    /// The heap compares with `le` and `ge`; overriding them avoids building an `Ordering`.
     #[inline(always)]
     fn le(&self, other: &Key) -> bool {
         self.order() <= other.order()
@@ -105,59 +105,56 @@ impl PartialOrd for Key {
 }
 
 impl Key {
-    /// Its place among all keys, as one number.
+    /// Returns the sort key as a single integer.
     #[inline(always)]
     fn order(&self) -> u128 {
         u128::from(self.at) << 64 | u128::from(self.seq_and_kind)
     }
 
-    /// When it happens.
     pub fn at(&self) -> SimTime {
         SimTime(self.at)
     }
 
-    /// What it is about.
     pub fn kind(&self) -> Kind {
         KINDS[(self.seq_and_kind & ((1 << KIND_BITS) - 1)) as usize]
     }
 
-    /// Whether it is about that.
     #[inline]
     pub fn is(&self, kind: Kind) -> bool {
         self.seq_and_kind & ((1 << KIND_BITS) - 1) == kind as u64
     }
 }
 
-/// Keys that come before everything in the heap are kept apart, in a short sorted list: most of them are "this process
-/// is no longer busy" a few microseconds from now, and never need to sift through the heap.
+/// Capacity of the short sorted list for keys that precede everything in the heap. Most of them are `Wake`
+/// events a few microseconds ahead, and never need to sift through the heap.
 const NEAR: usize = 32;
 
-/// Everything that will happen.
+/// Priority queue of future events.
 #[derive(Clone, Debug, Default)]
 pub struct Agenda {
-    /// Sorted, soonest last; none is later than the heap's first.
+    /// Sorted with the earliest key last. No key in it is later than the top of the heap.
     near: Vec<Key>,
     heap: BinaryHeap<Reverse<Key>>,
     next_seq: u64,
 }
 
 impl Agenda {
-    /// Takes the next sequence number, for something whose key is pushed later.
+    /// Reserves the next sequence number for an event that is pushed later.
     #[inline]
     pub fn take_seq(&mut self) -> Seq {
         self.next_seq += 1;
-        assert!(self.next_seq < 1 << (64 - KIND_BITS), "sequence numbers are used up");
+        assert!(self.next_seq < 1 << (64 - KIND_BITS), "the event queue ran out of sequence numbers");
         Seq(self.next_seq)
     }
 
-    /// Adds something that happens at `at`, after everything that was made before it for the same time.
+    /// Schedules an event at `at`, after all events that were created earlier for the same time.
     #[inline(always)]
     pub fn push(&mut self, at: SimTime, kind: Kind, a: u32, b: u32) {
         let seq = self.take_seq();
         self.push_with(at, seq, kind, a, b);
     }
 
-    /// Adds something whose place among equal times was taken earlier.
+    /// Schedules an event with a sequence number that was reserved earlier.
     #[inline(always)]
     pub fn push_with(&mut self, at: SimTime, seq: Seq, kind: Kind, a: u32, b: u32) {
         let key = Key { at: at.0, seq_and_kind: (seq.0 << KIND_BITS) | kind as u64, a, b };
@@ -197,24 +194,23 @@ impl Agenda {
         self.heap.pop().map(|Reverse(key)| key)
     }
 
-    /// What happens next.
+    /// Returns the next event.
     #[inline]
     pub fn peek(&self) -> Option<&Key> {
         self.near.last().or_else(|| self.heap.peek().map(|Reverse(key)| key))
     }
 
-    /// Takes what happens next.
+    /// Removes and returns the next event.
     #[inline]
     pub fn pop(&mut self) -> Option<Key> {
         self.near.pop().or_else(|| self.pop_far())
     }
 
-    /// How many keys wait, stale ones included.
+    /// Returns the number of queued keys, including stale ones.
     pub fn len(&self) -> usize {
         self.near.len() + self.heap.len()
     }
 
-    /// Whether nothing waits.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }

@@ -1,7 +1,8 @@
-//! Independent streams of chance.
+//! Independent seeded random streams.
 //!
-//! Each purpose (a link's latency, a disk's write-back, a node's timers) draws from a ChaCha stream of its own, derived
-//! from the run's seed and the purpose's name. So taking one fault out of a scenario leaves every other draw as it was.
+//! Each purpose (a link's latency, a disk's write-back, a node's timers) draws from its own ChaCha stream,
+//! derived from the run's seed and the name of the purpose. Removing one fault from a scenario therefore
+//! leaves all other draws unchanged.
 
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
@@ -9,7 +10,8 @@ use wire::drive::Nanos;
 
 use super::time::Between;
 
-/// The 32-byte seed of the stream for one purpose, such as `node/broker-1/2` or `link/broker-1/lab/latency`.
+/// Derives the 32-byte seed of the stream for one purpose, such as `node/broker-1/2` or
+/// `link/broker-1/lab/latency`.
 pub fn derive_seed(seed: u64, purpose: &str) -> [u8; 32] {
     let mut hasher = blake3::Hasher::new_derive_key("highwater 2026 independent streams of chance");
     hasher.update(&seed.to_le_bytes());
@@ -17,43 +19,43 @@ pub fn derive_seed(seed: u64, purpose: &str) -> [u8; 32] {
     *hasher.finalize().as_bytes()
 }
 
-/// The stream for one purpose.
+/// Derives the stream for one purpose.
 pub fn derive(seed: u64, purpose: &str) -> Chance {
     Chance(ChaCha8Rng::from_seed(derive_seed(seed, purpose)))
 }
 
-/// One stream of chance.
+/// A seeded random stream.
 #[derive(Clone, Debug)]
 pub struct Chance(ChaCha8Rng);
 
 impl Chance {
-    /// The stream of a process, from the seed of its incarnation.
+    /// Creates a process's stream from the seed of its incarnation.
     pub fn from_seed(seed: [u8; 32]) -> Chance {
         Chance(ChaCha8Rng::from_seed(seed))
     }
 
-    /// A number in `0..bound`. The bias is below 2⁻³² for bounds below 2³², and `bound` must not be zero.
+    /// Returns a number in `0..bound`; `bound` must not be zero. The bias is below 2⁻³² for bounds below 2³².
     #[inline]
     pub fn below(&mut self, bound: u64) -> u64 {
-        assert!(bound > 0, "nothing to choose from");
+        assert!(bound > 0, "the bound of a random number must be positive");
         ((u128::from(self.0.next_u64()) * u128::from(bound)) >> 64) as u64
     }
 
-    /// A duration in the range, both ends included.
+    /// Returns a duration in the inclusive range.
     #[inline(always)]
     pub fn between(&mut self, range: Between) -> Nanos {
         let width = range.high.0 - range.low.0;
         if width == 0 {
             return range.low;
         }
-        // Half a draw is enough for ranges up to four seconds.
+        // 32 random bits are enough for ranges of up to four seconds.
         match u32::try_from(width) {
             Ok(width) => Nanos(range.low.0 + ((u64::from(self.0.next_u32()) * (u64::from(width) + 1)) >> 32)),
             Err(_) => Nanos(range.low.0 + self.below(width + 1)),
         }
     }
 
-    /// True in `ppm` of a million cases.
+    /// Returns true with a probability of `ppm` parts per million.
     #[inline]
     pub fn share(&mut self, ppm: u32) -> bool {
         self.below(1_000_000) < u64::from(ppm)

@@ -1,55 +1,54 @@
-//! The bytes of all disks, in chunks that replicas share.
+//! Storage for the bytes of all disks, in chunks that replicas share.
 //!
-//! A file is a list of extents, each a part of a chunk. Appended bytes are packed into the file's open chunk, a copy that
-//! the medium imposes. Bytes that already lie in a chunk (a follower appends what a leader's disk gave to a fetch) become
-//! references to it, and references to adjacent bytes merge. So memory stays in proportion to what was produced, not to
-//! what was replicated. Reads give out slices of the chunks.
+//! A file is a list of extents, each of which is a range of a chunk. Appended bytes are copied into the
+//! file's open chunk. Bytes that are already in a chunk (a follower appends what a fetch read from the
+//! leader's disk) become references to it, and references to adjacent bytes are merged. Memory use is
+//! therefore proportional to the data produced, not to the data replicated. Reads return slices of the
+//! chunks.
 //!
-//! An open chunk is a list of pieces; once it is full these are laid together, so that a read of it is one slice. The old
-//! pieces stay known for a while, for followers that are about to append slices of them. A few large pieces that lie side
-//! by side already stay as they are.
+//! An open chunk is a list of pieces. Once it is full, they are coalesced, so that a read returns a single
+//! slice. The old pieces stay registered for a while, for followers that are about to append slices of them.
+//! A few large pieces that are already contiguous are left as they are.
 
 use bytes::{Bytes, BytesMut};
 use std::collections::VecDeque;
 use wire::Rope;
 
-/// The size of a full chunk, in bytes.
+/// Size of a full chunk, in bytes.
 pub const CHUNK: usize = 64 * 1024;
 
-/// Pieces shorter than this are packed without asking whether they lie in a chunk already.
+/// Shorter pieces are copied without checking whether they are already in a chunk.
 const WORTH_SHARING: usize = 64;
 
-/// So many pieces that lie side by side are not worth a copy.
+/// Up to this many contiguous pieces are not worth coalescing.
 const FEW_PIECES: usize = 128;
 
-/// For how many chunks that were laid together the old pieces stay known.
+/// Number of coalesced chunks whose old pieces stay registered.
 const REMEMBERED: usize = 64;
 
-/// A chunk's place in the store.
+/// Index of a chunk in the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ChunkId(u32);
 
-/// A part of a chunk.
+/// A byte range of a chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Extent {
-    /// Which chunk.
     pub chunk: ChunkId,
-    /// The first byte.
+    /// Offset of the first byte in the chunk.
     pub from: u32,
-    /// How many bytes.
     pub len: u32,
 }
 
 #[derive(Clone, Debug, Default)]
 struct Chunk {
-    /// The bytes, each piece with its first byte's place.
+    /// The frozen pieces, each with its offset in the chunk.
     pieces: Vec<(u32, Bytes)>,
-    /// Appended since the last piece was made.
+    /// Bytes appended since the last piece was frozen.
     tail: BytesMut,
     tail_from: u32,
-    /// How many extents refer to it; one more while a file appends to it.
+    /// Number of extents that refer to the chunk, plus one while a file appends to it.
     refs: u32,
-    /// All of its memory was set aside at once.
+    /// True if the memory for the full chunk was allocated at once.
     is_whole: bool,
 }
 
@@ -59,7 +58,8 @@ impl Chunk {
     }
 }
 
-/// Memory in which bytes of a chunk lie. Something that the store holds keeps it from being used again.
+/// A range of memory that holds bytes of a chunk. The store keeps a reference to it, so its address cannot be
+/// reused.
 #[derive(Clone, Debug)]
 struct Region {
     address: usize,
@@ -70,16 +70,16 @@ struct Region {
 
 const HINTS: usize = 32;
 
-/// All regions, by address. Each is asked for often, and they seldom come or go.
+/// All regions, sorted by address. Lookups are frequent and updates are rare.
 #[derive(Clone, Debug, Default)]
 struct Regions {
     all: Vec<Region>,
-    /// By a few bits of an address: the place that was found for it last.
+    /// Cache of the last lookup result, indexed by a few bits of the address.
     hints: [u32; HINTS],
 }
 
 impl Regions {
-    /// The last region that begins at an address or before it.
+    /// Returns the index of the last region that starts at or before `address`.
     #[inline(always)]
     fn before(&mut self, address: usize) -> Option<usize> {
         let hint = self.hints[address / CHUNK % HINTS] as usize;
@@ -116,13 +116,14 @@ pub struct ChunkStore {
     chunks: Vec<Chunk>,
     free: Vec<u32>,
     regions: Regions,
-    /// Pieces of chunks that were laid together since.
+    /// Old pieces of recently coalesced chunks.
     remembered: VecDeque<(ChunkId, Vec<(u32, Bytes)>)>,
     zeros: Option<ChunkId>,
 }
 
 impl ChunkStore {
-    /// A new chunk to append to. It stays until [`ChunkStore::close`] and as long as an extent refers to it.
+    /// Opens a new chunk for appending. It lives until [`ChunkStore::close`] has been called and no extent
+    /// refers to it.
     pub fn open(&mut self) -> ChunkId {
         let chunk = Chunk { refs: 1, ..Chunk::default() };
         match self.free.pop() {
@@ -137,7 +138,7 @@ impl ChunkStore {
         }
     }
 
-    /// The same for a chunk that is likely to be filled.
+    /// Like [`ChunkStore::open`], but preallocates the full chunk.
     pub fn open_whole(&mut self) -> ChunkId {
         let id = self.open();
         let chunk = &mut self.chunks[id.0 as usize];
@@ -146,12 +147,12 @@ impl ChunkStore {
         id
     }
 
-    /// How many more bytes fit a chunk.
+    /// Returns the free space in a chunk, in bytes.
     pub fn room(&self, chunk: ChunkId) -> usize {
         CHUNK.saturating_sub(self.chunks[chunk.0 as usize].len())
     }
 
-    /// Copies bytes into an open chunk with room for them. The caller counts the reference.
+    /// Copies bytes into an open chunk, which must have room for them. The caller must count the reference.
     pub fn pack(&mut self, id: ChunkId, bytes: &[u8]) -> Extent {
         let chunk = &mut self.chunks[id.0 as usize];
         let from = chunk.len();
@@ -159,7 +160,7 @@ impl ChunkStore {
         if chunk.tail.capacity() - chunk.tail.len() < bytes.len() {
             self.freeze(id);
             let chunk = &mut self.chunks[id.0 as usize];
-            // Small files stay small: the memory set aside doubles with what is there.
+            // Double the allocation with the content, so that small files stay small.
             let size = bytes.len().max(from.clamp(256, CHUNK)).min(CHUNK - from);
             chunk.tail = BytesMut::with_capacity(size);
         }
@@ -168,7 +169,7 @@ impl ChunkStore {
         Extent { chunk: id, from: from as u32, len: bytes.len() as u32 }
     }
 
-    /// The same if the memory that is set aside takes these bytes and more.
+    /// Fast path of [`ChunkStore::pack`], for when the allocated memory has more room than these bytes need.
     #[inline]
     pub fn pack_if_roomy(&mut self, id: ChunkId, bytes: &[u8]) -> Option<Extent> {
         let chunk = &mut self.chunks[id.0 as usize];
@@ -180,7 +181,7 @@ impl ChunkStore {
         Some(Extent { chunk: id, from, len: bytes.len() as u32 })
     }
 
-    /// Makes a piece of what was appended since the last one.
+    /// Turns the bytes appended since the last piece into a new piece.
     fn freeze(&mut self, id: ChunkId) {
         let chunk = &mut self.chunks[id.0 as usize];
         if chunk.tail.is_empty() {
@@ -192,7 +193,7 @@ impl ChunkStore {
         let region = Region { address: piece.as_ptr() as usize, chunk: id, from, len: piece.len() as u32 };
         let before = self.regions.before(region.address);
         match before.map(|at| &mut self.regions.all[at]) {
-            // The same memory, filled further.
+            // The new piece extends the previous region.
             Some(before)
                 if before.chunk == id
                     && before.address + before.len as usize == region.address
@@ -205,7 +206,7 @@ impl ChunkStore {
         chunk.pieces.push((from, piece));
     }
 
-    /// Nothing more is appended to a chunk: its pieces are laid together.
+    /// Closes a chunk for appending and coalesces its pieces.
     pub fn close(&mut self, id: ChunkId) {
         self.freeze(id);
         let chunk = &mut self.chunks[id.0 as usize];
@@ -221,7 +222,7 @@ impl ChunkStore {
             let old = std::mem::replace(&mut chunk.pieces, vec![(0, whole)]);
             self.remembered.push_back((id, old));
             if self.remembered.len() > REMEMBERED {
-                let (_, oldest) = self.remembered.pop_front().expect("there are more than none");
+                let (_, oldest) = self.remembered.pop_front().expect("the length was checked above");
                 self.forget(&oldest);
             }
         }
@@ -229,7 +230,7 @@ impl ChunkStore {
         self.release(id);
     }
 
-    /// Takes bytes as a chunk of their own, without a copy. The caller counts the reference.
+    /// Wraps bytes in a chunk of their own, without copying. The caller must count the reference.
     pub fn adopt(&mut self, bytes: Bytes) -> Extent {
         let id = self.open();
         let len = bytes.len() as u32;
@@ -240,7 +241,8 @@ impl ChunkStore {
         Extent { chunk: id, from: 0, len }
     }
 
-    /// A chunk of zeros, for what a power loss left unwritten. The caller counts the reference.
+    /// Returns an extent of zeros, for data that a power loss left unwritten. The caller must count the
+    /// reference.
     pub fn zeros(&mut self, len: u32) -> Extent {
         let id = match self.zeros {
             Some(id) => id,
@@ -254,7 +256,7 @@ impl ChunkStore {
         Extent { chunk: id, from: 0, len }
     }
 
-    /// Where bytes lie, if they already are a part of a chunk.
+    /// Returns the extent of `bytes`, if they are already part of a chunk.
     #[inline(always)]
     pub fn find(&mut self, bytes: &Bytes) -> Option<Extent> {
         if bytes.len() < WORTH_SHARING {
@@ -270,12 +272,12 @@ impl ChunkStore {
         Some(Extent { chunk: region.chunk, from, len: bytes.len() as u32 })
     }
 
-    /// One more extent refers to a chunk.
+    /// Increments a chunk's reference count.
     pub fn retain(&mut self, id: ChunkId) {
         self.chunks[id.0 as usize].refs += 1;
     }
 
-    /// One extent fewer refers to a chunk.
+    /// Decrements a chunk's reference count, and frees the chunk at zero.
     pub fn release(&mut self, id: ChunkId) {
         let chunk = &mut self.chunks[id.0 as usize];
         assert!(chunk.refs > 0, "a chunk is released once for each reference");
@@ -286,7 +288,7 @@ impl ChunkStore {
         let chunk = std::mem::take(chunk);
         self.forget(&chunk.pieces);
         if let Some(place) = self.remembered.iter().position(|(of, _)| *of == id) {
-            let (_, old) = self.remembered.remove(place).expect("it was found there");
+            let (_, old) = self.remembered.remove(place).expect("the index was found above");
             self.forget(&old);
         }
         self.free.push(id.0);
@@ -296,7 +298,7 @@ impl ChunkStore {
         let mut end = None;
         for (_, piece) in pieces {
             let begin = piece.as_ptr() as usize;
-            // What continues the piece before it is part of that one's region.
+            // A piece that continues the previous one shares its region.
             if end != Some(begin) {
                 self.regions.remove(begin);
             }
@@ -304,7 +306,7 @@ impl ChunkStore {
         }
     }
 
-    /// Appends the bytes of an extent to `out`, sharing them.
+    /// Appends the bytes of an extent to `out` without copying them.
     #[inline(always)]
     pub fn read(&mut self, extent: Extent, out: &mut Rope) {
         let chunk = &self.chunks[extent.chunk.0 as usize];
@@ -354,7 +356,7 @@ impl ChunkStore {
         }
     }
 
-    /// Bytes held in chunks, for memory accounting.
+    /// Returns the number of bytes held in chunks, for memory accounting.
     pub fn bytes_held(&self) -> usize {
         self.chunks.iter().map(Chunk::len).sum()
     }

@@ -1,4 +1,4 @@
-//! A host's wall clock: offset, drift and steps. Its monotonic clock shows the world's time and never goes back.
+//! A host's wall clock, with offset, drift and steps. The monotonic clock always shows the world's time.
 
 use wire::drive::Now;
 
@@ -7,44 +7,44 @@ use super::time::{SimTime, WALL_EPOCH_MS};
 /// The wall clock of one host.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Clock {
-    /// How far it is ahead of the true time at `since`, in nanoseconds.
+    /// Offset from the true time at `since`, in nanoseconds.
     offset: i64,
-    /// How many millionths it runs too fast from `since` on.
+    /// Drift from `since` on, in parts per million.
     drift_ppm: i64,
     since: SimTime,
 }
 
 impl Clock {
-    /// Both clocks of the host.
+    /// Reads the host's monotonic clock and wall clock.
     #[inline]
     pub fn now(&self, at: SimTime) -> Now {
         let passed = match self.offset | self.drift_ppm {
             0 => (at.0 / 1_000_000) as i64,
-            // Rounded down, as a clock shows it, also before the epoch of the world.
+            // Round down as a clock does, even before the world's epoch.
             _ => (at.0 as i64 + self.ahead(at)).div_euclid(1_000_000),
         };
         let wall_ms = WALL_EPOCH_MS + passed;
         Now { mono: at.mono(), wall_ms }
     }
 
-    /// How far the wall clock is ahead of the true time, in nanoseconds.
+    /// Returns how far the wall clock is ahead of the true time, in nanoseconds.
     #[inline(never)]
     pub fn ahead(&self, at: SimTime) -> i64 {
         let drifted = i128::from(at.since(self.since).0) * i128::from(self.drift_ppm) / 1_000_000;
         self.offset + drifted as i64
     }
 
-    /// Steps the wall clock by so many nanoseconds.
+    /// Steps the wall clock by `nanos`.
     pub fn step(&mut self, at: SimTime, nanos: i64) {
         *self = Clock { offset: self.ahead(at) + nanos, since: at, ..*self };
     }
 
-    /// Lets the wall clock run too fast (or slow) from now on; what it is ahead by now stays.
+    /// Sets the drift from `at` on, keeping the offset accumulated so far.
     pub fn drift(&mut self, at: SimTime, ppm: i64) {
         *self = Clock { offset: self.ahead(at), since: at, drift_ppm: ppm };
     }
 
-    /// Puts the wall clock right.
+    /// Resets the wall clock to the true time.
     pub fn heal(&mut self) {
         *self = Clock::default();
     }

@@ -1,10 +1,13 @@
-//! The digest of a run: every frame, disk operation, timer and process verb, in order, header and bytes.
+//! The digest of a run: a hash of every frame, disk operation, timer and process verb in order, with their
+//! bytes.
 //!
-//! It is taken at the node boundary with streaming xxh3; the running value is kept every 4,096 frames, so that the first
-//! difference between two runs is found by bisection; the end is one blake3 over all of it, shown as `b3…`. How a frame
-//! or an append is cut into pieces does not matter.
+//! Items are hashed at the node boundary with streaming xxh3. The running hash is checkpointed every 4,096
+//! frames, so the first difference between two runs can be found by bisection. The final digest is a blake3
+//! hash over all checkpoints, shown as `b3…`. It does not depend on how a frame or an append is split into
+//! pieces.
 //!
-//! With tracing on, one [`Item`] is kept for each thing digested, so that two traces name the first event that differs.
+//! With tracing enabled, each [`Item`] is also recorded, so that comparing two traces shows the first event
+//! that differs.
 
 use bytes::Bytes;
 use std::collections::VecDeque;
@@ -14,10 +17,10 @@ use xxhash_rust::xxh3::Xxh3;
 use super::running_hash::RunningHash;
 use super::time::SimTime;
 
-/// After how many sent frames the running value is kept.
+/// Number of sent frames between two checkpoints.
 pub const FRAMES_A_CHECKPOINT: u64 = 4_096;
 
-/// What was digested.
+/// The kind of a digested item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u8)]
 #[allow(missing_docs, reason = "the names say it")]
@@ -53,7 +56,8 @@ pub enum ItemKind {
     DiskSynced,
 }
 
-/// One thing that was digested. `a` is its connection, file or ticket, `len` the number of its bytes, `hash` their xxh3.
+/// One digested item. `a` is its connection, file or ticket, `len` is the number of its bytes, and `hash` is
+/// their xxh3.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "described as a whole")]
 pub struct Item {
@@ -67,41 +71,40 @@ pub struct Item {
 }
 
 impl Item {
-    /// One line, with the process's name.
+    /// Formats the item as one line; `name` is the name of its process.
     pub fn line(&self, name: &str) -> String {
         let Item { number, at, kind, a, len, hash, .. } = self;
         format!("#{number} {}ns {name} {kind:?} {a} ({len} bytes, {hash:016x})", at.0)
     }
 }
 
-/// The running value after so many frames.
+/// The running hash after a number of frames.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Checkpoint {
-    /// Frames sent.
+    /// Number of frames sent.
     pub frames: u64,
-    /// The time of the frame.
+    /// Time of the last of these frames.
     pub at: SimTime,
-    /// The running value.
     pub value: u128,
 }
 
-/// What a record keeps of a run's digest.
+/// The final digest of a run and its checkpoints, as stored in a record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DigestTrail {
-    /// The running values, in order.
     pub checkpoints: Vec<Checkpoint>,
-    /// The whole run: `b3` and 32 hexadecimal digits.
+    /// Digest of the whole run: `b3` and 32 hexadecimal digits.
     pub end: String,
 }
 
-/// Where two runs part.
+/// The interval in which two runs diverge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Parting {
-    /// Frames after which both still agreed.
+    /// Frame count of the last checkpoint on which both runs agree.
     pub same_until_frame: u64,
-    /// The time of that frame.
+    /// Time of that checkpoint.
     pub same_until: SimTime,
-    /// Frames of the first running value that differs; absent when they part after the last one that both have.
+    /// Frame count of the first checkpoint that differs, or `None` if the runs diverge after their last
+    /// common checkpoint.
     pub differs_by_frame: Option<u64>,
 }
 
@@ -116,7 +119,8 @@ impl fmt::Display for Parting {
 }
 
 impl DigestTrail {
-    /// Where two runs part: by bisection, since a running value that differs makes all later ones differ.
+    /// Finds where two runs diverge. Bisection works because all checkpoints after a differing one differ
+    /// too.
     pub fn parting(&self, other: &DigestTrail) -> Option<Parting> {
         if self == other {
             return None;
@@ -140,7 +144,8 @@ impl DigestTrail {
     }
 }
 
-/// The first item in which two traces differ: its place, and the items of both, if they have one there.
+/// Returns the index of the first difference between two traces, with each trace's item at that index if it
+/// has one.
 pub fn first_difference(a: &[Item], b: &[Item]) -> Option<(usize, Option<Item>, Option<Item>)> {
     let same = a.iter().zip(b).take_while(|(a, b)| a == b).count();
     if same == a.len() && same == b.len() {
@@ -149,13 +154,13 @@ pub fn first_difference(a: &[Item], b: &[Item]) -> Option<(usize, Option<Item>, 
     Some((same, a.get(same).copied(), b.get(same).copied()))
 }
 
-/// The digest as it runs.
+/// The running digest.
 #[derive(Clone)]
 pub struct Digest {
     hash: RunningHash,
-    /// What comes next: most pieces are small, and cheaper to hash together.
+    /// Input that has not been hashed yet. Most pieces are small, and cheaper to hash together.
     gathered: Box<[u8; GATHERED]>,
-    /// How many bytes of that wait.
+    /// Number of bytes in `buffer`.
     waiting: usize,
     items: u64,
     frames: u64,
@@ -185,20 +190,20 @@ impl Default for Digest {
     }
 }
 
-/// How many bytes are gathered before they are hashed.
+/// Size of the input buffer, in bytes.
 const GATHERED: usize = 4_096;
 
-/// The size of what is digested of each thing beside its bytes.
+/// Size of the header that is hashed before each item's bytes.
 const HEADER: usize = 32;
 
-/// Pieces from this size on are hashed where they lie.
+/// Pieces of at least this size are hashed directly, without buffering.
 const LARGE: usize = 2_048;
 
-/// How many items are kept for the message that a livelock ends with.
+/// Number of recent items that the livelock error shows.
 const RECENT: usize = 10;
 
 impl Digest {
-    /// Digests something that has no bytes.
+    /// Digests an item without bytes.
     #[inline(always)]
     pub fn item(&mut self, kind: ItemKind, at: SimTime, proc: u32, a: u64, len: u64) {
         self.header(kind, at, proc, a, len);
@@ -207,14 +212,14 @@ impl Digest {
         }
     }
 
-    /// Digests something with its bytes.
+    /// Digests an item with its bytes.
     #[inline]
     pub fn bytes(&mut self, kind: ItemKind, at: SimTime, proc: u32, a: u64, pieces: &[Bytes]) {
         let len = pieces.iter().map(|p| p.len() as u64).sum();
         self.counted_bytes(kind, at, proc, a, len, pieces);
     }
 
-    /// The same for who knows how many bytes they are.
+    /// Like [`Digest::bytes`], for callers that already know the total length.
     #[inline(always)]
     pub fn counted_bytes(
         &mut self,
@@ -246,7 +251,7 @@ impl Digest {
         self.checkpoints.push(Checkpoint { frames: self.frames, at, value: self.value() });
     }
 
-    /// Digests something with a text: a path, a verb.
+    /// Digests an item with a text, such as a path or a verb.
     pub fn text(&mut self, kind: ItemKind, at: SimTime, proc: u32, a: u64, text: &str) {
         self.header(kind, at, proc, a, text.len() as u64);
         self.gather(text.as_bytes());
@@ -267,7 +272,7 @@ impl Digest {
 
     #[inline(always)]
     fn gather(&mut self, bytes: &[u8]) {
-        // Frames with records end with three bytes, which are not worth a call.
+        // Frames with records end with a three-byte piece; copy it without a call to `memcpy`.
         if let Ok(end) = <&[u8; 3]>::try_from(bytes) {
             self.room(end.len()).copy_from_slice(end);
         } else if bytes.len() < LARGE {
@@ -283,7 +288,7 @@ impl Digest {
         self.hash.update(bytes);
     }
 
-    /// The place of the next `len` bytes, which are fewer than [`GATHERED`].
+    /// Reserves the next `len` bytes of the buffer. `len` must be less than `BUFFER_SIZE`.
     #[inline(always)]
     fn room(&mut self, len: usize) -> &mut [u8] {
         if self.waiting > GATHERED - len {
@@ -302,7 +307,6 @@ impl Digest {
         self.waiting = 0;
     }
 
-    /// The running value.
     fn value(&self) -> u128 {
         let mut hash = self.hash.clone();
         hash.update(&self.gathered[..self.waiting]);
@@ -332,17 +336,17 @@ impl Digest {
         }
     }
 
-    /// Keeps one item for each thing digested from now on.
+    /// Starts recording every item.
     pub fn start_trace(&mut self) {
         self.trace.get_or_insert_default();
     }
 
-    /// The items kept so far; tracing goes on.
+    /// Takes the items recorded so far. Tracing continues.
     pub fn take_trace(&mut self) -> Vec<Item> {
         self.trace.as_mut().map(std::mem::take).unwrap_or_default()
     }
 
-    /// Keeps the last ten items, or no longer.
+    /// Enables or disables keeping the last ten items.
     pub(super) fn keep_recent(&mut self, on: bool) {
         self.recent = on.then(VecDeque::new);
     }
@@ -351,12 +355,12 @@ impl Digest {
         self.recent.iter().flatten().copied().collect()
     }
 
-    /// How many things were digested.
+    /// Returns the number of digested items.
     pub fn items(&self) -> u64 {
         self.items
     }
 
-    /// The digest if the run ended here, and the running values.
+    /// Returns the checkpoints, and the digest that the run would have if it ended now.
     pub fn trail(&self) -> DigestTrail {
         let mut end = blake3::Hasher::new();
         for checkpoint in &self.checkpoints {

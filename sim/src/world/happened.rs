@@ -1,4 +1,4 @@
-//! What happened in the world, for checkers, reports and expectations.
+//! Events of the simulated world, for checkers, reports and expectations.
 
 use std::fmt;
 
@@ -9,90 +9,84 @@ use super::disk::Unsynced;
 use super::process::ProcId;
 use super::time::SimTime;
 
-/// One thing that happened.
+/// An event with its time and process.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Happened {
-    /// When.
     pub at: SimTime,
-    /// In which process; absent for what concerns none.
+    /// `None` if the event concerns no process.
     pub proc: Option<ProcId>,
-    /// The frame that the process had handled, by its place on the [`Tape`](super::Tape), if there is one.
+    /// Index in the `FrameCapture` of the frame that the process was handling, if any.
     pub frame: Option<u32>,
-    /// What.
     pub what: What,
 }
 
-/// What happened.
+/// The payload of an event.
 #[derive(Clone, Debug, PartialEq)]
 pub enum What {
-    /// A node says so.
+    /// A domain event of a node.
     Node(Event),
-    /// A client says so.
+    /// A domain event of a client.
     Client(ClientEvent),
-    /// A client writes to its standard output.
+    /// Output of a client on standard output.
     Stdout(String),
-    /// A client writes to its standard error.
+    /// Output of a client on standard error.
     Stderr(String),
-    /// To a process.
+    /// A change in a process's lifecycle.
     Proc(ProcEvent),
-    /// To the links.
+    /// Description of a change to the links.
     Link(String),
-    /// To a disk.
+    /// Description of a disk fault.
     Disk(String),
-    /// A bit of a file is no longer what was written.
+    /// A bit of a file was flipped.
     BitFlipped {
-        /// The path of the file.
         path: String,
-        /// The line for the timeline.
+        /// Text for the timeline.
         text: String,
     },
-    /// To a clock.
+    /// Description of a change to a clock.
     Clock(String),
 }
 
-/// What happens to processes.
+/// A change in a process's lifecycle.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ProcEvent {
-    /// A new process was started.
+    /// A new incarnation was started.
     Started {
-        /// 1 for the first.
+        /// Starts at 1.
         incarnation: u32,
     },
-    /// It runs and listens.
+    /// The process has finished starting and is listening.
     Running,
-    /// It could not open what its disk holds.
+    /// The process could not open the data on its disk.
     OpenFailed {
-        /// In words.
         why: String,
     },
     /// kill -9.
     Killed,
     /// SIGTERM.
     AskedToStop,
-    /// It exited.
+    /// The process exited.
     Exited {
-        /// Its exit status.
         code: i32,
     },
-    /// It stopped itself.
+    /// The process halted itself.
     Halted {
-        /// In words.
         why: String,
     },
-    /// Its host lost power.
+    /// The process's host lost power.
     PowerLost {
-        /// What became of what was not durable.
+        /// The fate of the data that was not durable.
         unsynced: Unsynced,
     },
     /// SIGSTOP.
     Paused,
     /// SIGCONT.
     Resumed,
-    /// Its disk was replaced by an empty one.
+    /// The host's disk was replaced with an empty one.
     Wiped,
-    /// Its disk was replaced by a copy of what a disk held before.
+    /// The host's disk was replaced with a copy of a snapshot or of another disk.
     Restored {
-        /// Whose content.
+        /// Name of the source of the content.
         snapshot: String,
     },
 }

@@ -1,35 +1,36 @@
-//! Links: what lies between each ordered pair of hosts.
+//! Network links, one for each ordered pair of hosts.
 //!
-//! A link has a latency drawn from a uniform range, of which a share may come from a second one (a tail: queues that
-//! fill, a detour), a bandwidth shared by all connections of the pair, and a loss that shows as retransmission delay,
-//! since TCP hides it. Setting up a connection may take longer than a packet does. It can be cut (nothing arrives), or
-//! jammed (connections are accepted, their data does not arrive). The way back is a link of its own.
+//! A link's latency is drawn from a uniform range; for a fraction of the messages it may come from a second
+//! range (a tail, as from full queues or a detour). The bandwidth is shared by all connections of the pair.
+//! Packet loss appears as retransmission delay, since TCP hides it. Connection setup can have an extra delay.
+//! A link can be cut (nothing arrives) or jammed (connections are accepted, but their data does not arrive).
+//! The reverse direction is a separate link.
 //!
-//! A link is made when something first happens between its hosts: what idle clients cost grows with their number, and
-//! not with its square. What it draws depends on its name, not on when that was.
+//! Links are created on first use, so the cost of idle clients is linear in their number, not quadratic. A
+//! link's random draws depend on its name, not on when it was created.
 
 use wire::drive::Nanos;
 
 use super::chance::{Chance, derive};
 use super::time::{Between, SimTime};
 
-/// How a link behaves.
+/// Behaviour of a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LinkSpec {
-    /// One way.
+    /// One-way latency.
     pub latency: Between,
-    /// Bytes a second; absent: unlimited.
+    /// Bytes per second; `None` means unlimited.
     pub bandwidth: Option<u64>,
-    /// How many of a million segments (of 1,448 bytes) are lost and sent again.
+    /// Segments (of 1,448 bytes) that are lost and retransmitted, in parts per million.
     pub loss_ppm: u32,
-    /// How many of a million messages have another latency, and which.
+    /// Tail latency: the share of messages in parts per million, and their latency.
     pub tail: Option<(u32, Between)>,
-    /// How much longer a connection that is asked for this way takes to stand.
+    /// Extra time to establish a connection that is initiated in this direction.
     pub connect: Option<Between>,
 }
 
 impl LinkSpec {
-    /// A link without loss, of unlimited bandwidth.
+    /// Creates a lossless link with unlimited bandwidth.
     pub const fn with_latency(latency: Between) -> LinkSpec {
         LinkSpec { latency, bandwidth: None, loss_ppm: 0, tail: None, connect: None }
     }
@@ -41,14 +42,14 @@ impl Default for LinkSpec {
     }
 }
 
-/// A host's link to itself: the loopback interface.
+/// The link from a host to itself.
 const LOOPBACK: LinkSpec = LinkSpec::with_latency(Between::micros(10, 30));
 
-/// Linux's TCP: the first retransmission time-out, its upper bound, and when it gives up (tcp_retries2 = 15).
+/// Initial retransmission timeout of Linux's TCP.
 pub const RTO_MIN: Nanos = Nanos::from_millis(200);
-/// The upper bound of a retransmission time-out.
+/// Maximum retransmission timeout.
 pub const RTO_MAX: Nanos = Nanos::from_secs(120);
-/// After this time without an acknowledgement a connection dies.
+/// Time without an acknowledgement after which Linux drops a connection (`tcp_retries2` = 15).
 pub const GIVE_UP: Nanos = Nanos::from_millis(924_600);
 
 const SEGMENT: u64 = 1_448;
@@ -57,36 +58,33 @@ const SEGMENT: u64 = 1_448;
 #[derive(Clone, Debug)]
 pub struct Link {
     spec: LinkSpec,
-    /// A host's link to itself.
     own: bool,
-    /// Nothing arrives.
+    /// If true, nothing arrives.
     pub cut: bool,
-    /// Connections are accepted, their data does not arrive.
+    /// If true, connections are accepted, but their data does not arrive.
     pub jam: bool,
     free_at: SimTime,
-    // Boxed: a stream is large, and a link that was only cut has drawn nothing.
+    // Boxed and created lazily: a random stream is large, and a link that was only cut never needs one.
     latency: Option<Box<Chance>>,
     loss: Option<Box<Chance>>,
     tail: Option<Box<Chance>>,
     connect: Option<Box<Chance>>,
 }
 
-/// All links.
 #[derive(Clone, Debug)]
 pub struct Links {
     seed: u64,
     default: LinkSpec,
     names: Vec<String>,
-    /// By host, then by the other one: the link's place in `links`, counted from 1. It is 0, or the list ends before it,
-    /// if there is none yet.
+    /// `indexes[from][to]` is the 1-based index of the link in `links`. It is 0 or out of range if the link
+    /// does not exist yet.
     places: Vec<Vec<u32>>,
     links: Vec<Link>,
-    /// No link can be cut or jammed: none was given out since all cuts ended.
+    /// True if no link can be cut or jammed, because none has been borrowed mutably since all cuts ended.
     all_open: bool,
 }
 
 impl Links {
-    /// No hosts yet.
     pub fn new(seed: u64, default: LinkSpec) -> Links {
         Links { seed, default, names: Vec::new(), places: Vec::new(), links: Vec::new(), all_open: true }
     }
@@ -97,14 +95,14 @@ impl Links {
         self.places.push(Vec::new());
     }
 
-    /// A link, if anything has happened on it.
+    /// Returns a link if it has been created.
     #[inline]
     fn known(&self, from: u32, to: u32) -> Option<&Link> {
         let place = *self.places[from as usize].get(to as usize)?;
         self.links.get((place as usize).wrapping_sub(1))
     }
 
-    /// The link from one host to another.
+    /// Returns the link from one host to another, for modification.
     #[inline]
     pub fn at(&mut self, from: u32, to: u32) -> &mut Link {
         self.all_open = false;
@@ -146,19 +144,19 @@ impl Links {
         self.links.len() - 1
     }
 
-    /// Whether data does not get from one host to another.
+    /// Returns true if the link is cut or jammed.
     #[inline]
     pub fn blocked(&self, from: u32, to: u32) -> bool {
         !self.all_open && self.known(from, to).is_some_and(|link| link.cut | link.jam)
     }
 
-    /// Whether nothing at all gets from one host to another.
+    /// Returns true if the link is cut.
     #[inline]
     pub fn cut(&self, from: u32, to: u32) -> bool {
         !self.all_open && self.known(from, to).is_some_and(|link| link.cut)
     }
 
-    /// One of a link's streams of chance, made with its first draw.
+    /// Returns one of a link's random streams, creating it on first use.
     #[inline]
     fn stream(
         &mut self,
@@ -174,7 +172,7 @@ impl Links {
         })
     }
 
-    /// Draws how long a message takes.
+    /// Draws the latency of a message.
     #[inline]
     fn latency(&mut self, from: u32, to: u32) -> Nanos {
         let link = self.link(from, to);
@@ -185,13 +183,13 @@ impl Links {
         self.stream(from, to, "latency", |link| &mut link.latency).between(latency)
     }
 
-    /// When a small packet arrives that leaves now: a connection request, an acknowledgement.
+    /// Returns the arrival time of a small packet sent now, such as a SYN or an acknowledgement.
     #[inline(never)]
     pub fn packet(&mut self, now: SimTime, from: u32, to: u32) -> SimTime {
         now + self.latency(from, to)
     }
 
-    /// When `len` bytes arrive that leave `from` now.
+    /// Returns the arrival time of `len` bytes that are sent now.
     #[inline(always)]
     pub fn transit(&mut self, now: SimTime, from: u32, to: u32, len: usize) -> SimTime {
         match self.link(from, to) {
@@ -222,21 +220,22 @@ impl Links {
         leaves + latency + self.retransmissions(from, to, len)
     }
 
-    /// The latency of a message that belongs to the tail, if it does.
+    /// Draws whether a message is in the tail, and if so returns its latency.
     fn tail(&mut self, from: u32, to: u32) -> Option<Nanos> {
         let (share, latency) = self.link(from, to).spec.tail?;
         let chance = self.stream(from, to, "tail", |link| &mut link.tail);
         chance.share(share).then(|| chance.between(latency))
     }
 
-    /// How much longer than its packets a connection from one host to another takes to stand.
+    /// Draws the extra time to establish a connection.
     pub fn connect_takes(&mut self, from: u32, to: u32) -> Nanos {
         let Some(longer) = self.link(from, to).spec.connect else { return Nanos::ZERO };
         self.stream(from, to, "connect", |link| &mut link.connect).between(longer)
     }
 
-    /// The delay by lost segments. A short message waits for the retransmission timer; in a longer one the segments
-    /// behind the lost one show the gap after a round trip, unless the retransmission is lost as well.
+    /// Draws the delay caused by lost segments. A short message waits for the retransmission timer. In a
+    /// longer one, the following segments trigger a fast retransmit after one round trip, unless that is lost
+    /// as well.
     fn retransmissions(&mut self, from: u32, to: u32, len: usize) -> Nanos {
         let spec = self.link(from, to).spec;
         if spec.loss_ppm == 0 {
@@ -259,7 +258,7 @@ impl Links {
         delay
     }
 
-    /// Changes a link from now on; `None` gives it its starting behaviour back.
+    /// Changes a link's behaviour; `None` restores the initial one.
     pub fn set(&mut self, from: u32, to: u32, spec: Option<LinkSpec>) {
         let default = self.default;
         let link = self.link(from, to);
@@ -269,13 +268,13 @@ impl Links {
         }
     }
 
-    /// How a link behaves now.
+    /// Returns a link's current behaviour.
     pub fn spec(&self, from: u32, to: u32) -> LinkSpec {
         let default = if from == to { LOOPBACK } else { self.default };
         self.known(from, to).map_or(default, |link| link.spec)
     }
 
-    /// Ends all cuts and jams and gives every link its starting behaviour back.
+    /// Ends all cuts and jams, and restores the initial behaviour of every link.
     pub fn heal_all(&mut self) {
         self.end_cuts();
         for link in &mut self.links {

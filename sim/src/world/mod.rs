@@ -1,13 +1,14 @@
 //! The simulated world: hosts, processes, links, disks and clocks in virtual time.
 //!
-//! - One [`Agenda`] holds everything that will happen; [`World::step`] takes the next thing and lets the
-//!   process that it concerns handle it. A run is a function of what was built, the seed and the verbs; its
-//!   [digest] says so.
-//! - The world is a value: a clone is a copy that can be run on by itself, with the digest that the original would have.
-//! - [`run`] drives a world on a thread of its own, in one of two [`runtime`]s: with madsim each process is a madsim node,
-//!   and kill, start and pause are madsim's own; without it the world is told at once.
-//! - Work takes time: a process is busy for what its input cost it; its outputs leave, and it takes the next input, at
-//!   that instant.
+//! - One [`EventQueue`] holds all future events. [`World::step`] pops the next one and passes it to the
+//!   process that it concerns. A run is a pure function of the initial setup, the seed and the verbs, which
+//!   its [digest] verifies.
+//! - The world is a value: a clone can run independently, and produces the digest that the original would.
+//! - [`run`] drives a world on its own thread, in one of two [`runtime`]s. With madsim, each process is a
+//!   madsim node, and kill, start and pause go through madsim. Without it, they are applied to the world
+//!   directly.
+//! - Work takes time. A process is busy for as long as its input costs; only then are its outputs sent and
+//!   its next input taken.
 
 pub mod agenda;
 pub mod chance;
@@ -60,41 +61,40 @@ use link::Links;
 use net::Net;
 use process::Proc;
 
-/// How many steps may happen at one instant before the world says that it makes no progress.
+/// Maximum number of steps at one instant, beyond which the world reports a livelock.
 pub const STEPS_AN_INSTANT: u32 = 100_000;
 
-/// What a world is made from.
+/// Parameters of a new world.
 #[derive(Clone, Debug, Default)]
 pub struct WorldSpec {
-    /// From which every stream of chance is derived.
+    /// Seed from which all random streams are derived.
     pub seed: u64,
-    /// How links behave at the beginning.
+    /// Initial behaviour of links.
     pub link: LinkSpec,
-    /// How disks behave at the beginning.
+    /// Initial behaviour of disks.
     pub disk: DiskSpec,
 }
 
-/// Counts, for reports.
+/// Statistics for reports.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
-    /// Inputs taken by processes.
+    /// Inputs handled by processes.
     pub events: u64,
-    /// Frames taken by processes.
+    /// Frames handled by processes.
     pub frames: u64,
-    /// Their bytes, without prefixes.
+    /// Bytes of these frames, without size prefixes.
     pub frame_bytes: u64,
 }
 
 #[derive(Clone)]
 struct Host {
     name: Arc<str>,
-    /// As Kafka prints it.
+    /// IP address, as Kafka prints it.
     address: String,
     clock: Clock,
     disk: SimDisk,
 }
 
-/// The simulated world.
 #[derive(Clone)]
 pub struct World {
     spec: WorldSpec,
@@ -108,23 +108,23 @@ pub struct World {
     digest: Digest,
     traffic: Traffic,
     happened: Vec<Happened>,
-    /// Every frame, if a film is made.
+    /// Capture of all frames, if a film is being recorded.
     tape: Option<Box<Tape>>,
     events_wanted: bool,
     counts: Counts,
     steps_here: u32,
     next_alarm: u32,
-    /// What disks held at some moment, by the name that it was given.
+    /// Disk snapshots, by name.
     snapshots: SortedMap<String, Arc<DiskImage>>,
-    /// Processes that ended by themselves, of which the runtime does not know yet.
+    /// Processes that have exited by themselves and that the runtime has not reaped yet.
     ended: Vec<ProcId>,
-    /// How often a node came or went.
+    /// Incremented whenever a node starts or exits.
     comings: u64,
     failure: Option<WorldError>,
 }
 
 impl World {
-    /// An empty world at time zero.
+    /// Creates an empty world at time zero.
     pub fn new(spec: WorldSpec) -> World {
         let net = Net::new(Links::new(spec.seed, spec.link));
         World {
@@ -151,7 +151,7 @@ impl World {
         }
     }
 
-    /// The host of that name; made if there is none.
+    /// Returns the host called `name`, creating it if necessary.
     pub fn add_host(&mut self, name: &str) -> u32 {
         if let Some(host) = self.host(name) {
             return host;
@@ -167,12 +167,12 @@ impl World {
         host
     }
 
-    /// Lets a port of a host's `localhost` lead to a port of another host, as `ports` of a compose file does.
+    /// Forwards a port on a host's `localhost` to a port of another host, like `ports` in a Compose file.
     pub fn publish(&mut self, at: net::Port, to: net::Port) {
         self.net.publish(at, to);
     }
 
-    /// Adds a process, and its host if that is new. It does not run yet. Names are unique.
+    /// Adds a process without starting it, and its host if that is new. Panics if the name is already in use.
     pub fn add_proc(&mut self, spec: ProcSpec) -> ProcId {
         let host = self.add_host(&spec.host);
         let id = ProcId(self.procs.len() as u32);
@@ -184,95 +184,87 @@ impl World {
         id
     }
 
-    // --- looking
+    // --- inspection
 
-    /// The seed.
     pub fn seed(&self) -> u64 {
         self.spec.seed
     }
 
-    /// The present moment.
     pub fn now(&self) -> SimTime {
         self.now
     }
 
-    /// Both clocks of a host, now.
+    /// Reads a host's monotonic clock and wall clock.
     pub fn clocks(&self, host: u32) -> Now {
         self.hosts[host as usize].clock.now(self.now)
     }
 
-    /// How far a host's wall clock is ahead of the true time, in nanoseconds.
+    /// Returns how far a host's wall clock is ahead of the true time, in nanoseconds.
     pub fn clock_ahead(&self, host: u32) -> i64 {
         self.hosts[host as usize].clock.ahead(self.now)
     }
 
-    /// When the next thing happens (perhaps nothing visible).
+    /// Returns the time of the next queued event, which may have no visible effect.
     pub fn next_at(&self) -> Option<SimTime> {
         self.agenda.peek().map(|key| key.at())
     }
 
-    /// A process by its name.
     pub fn proc(&self, name: &str) -> Option<ProcId> {
         self.by_name.get(name).copied()
     }
 
-    /// All processes, in the order in which they were added.
+    /// Returns all processes, in the order in which they were added.
     pub fn procs(&self) -> impl Iterator<Item = ProcId> + use<> {
         (0..self.procs.len() as u32).map(ProcId)
     }
 
-    /// A process's name.
     pub fn name(&self, proc: ProcId) -> &Arc<str> {
         &self.procs[proc.0 as usize].name
     }
 
-    /// Whether syncs of a host's disk lie, or did at some time.
+    /// Returns true if a host's disk has ever had a `LyingSync` fault.
     pub fn has_lied(&self, host: u32) -> bool {
         self.hosts[host as usize].disk.has_lied()
     }
 
-    /// A process's host.
     pub fn host_of(&self, proc: ProcId) -> u32 {
         self.procs[proc.0 as usize].host
     }
 
-    /// A host by its name.
     pub fn host(&self, name: &str) -> Option<u32> {
         self.hosts.iter().position(|host| *host.name == *name).map(|at| at as u32)
     }
 
-    /// All hosts, in the order in which they were added.
+    /// Returns all hosts, in the order in which they were added.
     pub fn hosts(&self) -> impl Iterator<Item = u32> + use<> {
         0..self.hosts.len() as u32
     }
 
-    /// A host's name.
     pub fn host_name(&self, host: u32) -> &Arc<str> {
         &self.hosts[host as usize].name
     }
 
-    /// A host's address, as Kafka prints it.
+    /// Returns a host's IP address, as Kafka prints it.
     pub fn address(&self, host: u32) -> &str {
         &self.hosts[host as usize].address
     }
 
-    /// What a process is doing.
     pub fn state(&self, proc: ProcId) -> ProcState {
         let proc = &self.procs[proc.0 as usize];
         if proc.paused { ProcState::Paused } else { proc.state }
     }
 
-    /// The number of a process's present (or last) incarnation; 0 before the first.
+    /// Returns the number of a process's current or last incarnation, or 0 if it was never started.
     pub fn incarnation(&self, proc: ProcId) -> u32 {
         self.procs[proc.0 as usize].incarnation
     }
 
-    /// The exit status of a process that exited by itself.
+    /// Returns the exit status of a process that exited by itself.
     pub fn exit_code(&self, proc: ProcId) -> Option<i32> {
         self.procs[proc.0 as usize].exit_code
     }
 
-    /// A Kafka node, if it runs.
+    /// Returns the state of a Kafka node, if it is running.
     pub fn node(&self, proc: ProcId) -> Option<&Node> {
         match &self.procs[proc.0 as usize].slot {
             process::Slot::Node(node) => Some(node),
@@ -280,12 +272,12 @@ impl World {
         }
     }
 
-    /// How often a process came or went: while it is the same, so are the nodes that run.
+    /// Returns a counter of process starts and exits. While it is unchanged, so is the set of running nodes.
     pub fn comings(&self) -> u64 {
         self.comings
     }
 
-    /// A client, if it runs.
+    /// Returns the state of a client, if it is running.
     pub fn client(&self, proc: ProcId) -> Option<&client::Process> {
         match &self.procs[proc.0 as usize].slot {
             process::Slot::Client(process) => Some(process),
@@ -293,7 +285,7 @@ impl World {
         }
     }
 
-    /// A test harness's state machine, if it runs.
+    /// Returns the state machine of a test harness process, if it is running.
     pub fn machine<M: 'static>(&self, proc: ProcId) -> Option<&M> {
         match &self.procs[proc.0 as usize].slot {
             process::Slot::Machine(machine) => machine.as_any().downcast_ref(),
@@ -301,72 +293,70 @@ impl World {
         }
     }
 
-    /// A host's disk.
     pub fn disk(&self, host: u32) -> &SimDisk {
         &self.hosts[host as usize].disk
     }
 
-    /// The whole content of a file, as the page cache has it.
+    /// Returns the entire content of a file, as in the page cache.
     pub fn file(&self, host: u32, path: &str) -> Option<Vec<u8>> {
         self.hosts[host as usize].disk.content(&self.chunks, path)
     }
 
-    /// The paths of all files of a host, sorted.
+    /// Returns the paths of all files of a host, sorted.
     pub fn files(&self, host: u32) -> Vec<String> {
         self.hosts[host as usize].disk.files()
     }
 
-    /// Writes a host's files out below a real directory.
+    /// Writes a host's files to the real directory `below`.
     pub fn keep_disk(&self, host: u32, below: &Path) -> std::io::Result<()> {
         self.hosts[host as usize].disk.keep(&self.chunks, below)
     }
 
-    /// Bytes that the disks of all hosts hold together, those shared between replicas once.
+    /// Returns the total bytes on all disks, counting bytes that replicas share only once.
     pub fn disk_bytes_held(&self) -> usize {
         self.chunks.bytes_held()
     }
 
-    /// Links, cuts and jams.
     pub fn links(&self) -> &Links {
         &self.net.links
     }
 
-    /// How many connections exist, in any state.
+    /// Returns the number of connections, in any state.
     pub fn connections(&self) -> usize {
         self.net.connections()
     }
 
-    /// Counts, for reports.
     pub fn counts(&self) -> Counts {
         self.counts
     }
 
-    /// The digest if the run ended here, with the running values.
+    /// Returns the checkpoints, and the digest that the run would have if it ended now.
     pub fn digest(&self) -> DigestTrail {
         self.digest.trail()
     }
 
-    /// Keeps a line for each thing digested from now on: for finding the first event in which two runs differ.
+    /// Starts recording every digested item, to find the first event in which two runs differ.
     pub fn start_trace(&mut self) {
         self.digest.start_trace();
     }
 
-    /// The lines kept since the last call.
+    /// Takes the items recorded since the last call.
     pub fn take_trace(&mut self) -> Vec<digest::Item> {
         self.digest.take_trace()
     }
 
-    /// Keeps every frame from now on, with what brought it about, and with its bytes if they are wanted: for a film.
+    /// Starts capturing every frame and its cause for a film, including the frame's content if `bytes` is
+    /// set.
     pub fn start_tape(&mut self, bytes: bool) {
         self.tape.get_or_insert_with(|| Box::new(Tape::new(bytes)));
     }
 
-    /// The frames that were kept.
+    /// Takes the captured frames.
     pub fn take_tape(&mut self) -> Tape {
         self.tape.take().map_or_else(Tape::default, |tape| *tape)
     }
 
-    /// Whether events are made at all. Without listeners, making one costs a branch.
+    /// Enables or disables events. While they are disabled, emitting one costs only a branch.
     pub fn set_events_wanted(&mut self, wanted: bool) {
         self.events_wanted = wanted;
         for proc in &mut self.procs {
@@ -375,27 +365,28 @@ impl World {
         }
     }
 
-    /// Whether anything happened that was not taken.
+    /// Returns true if there are events that have not been taken.
     pub fn has_happened(&self) -> bool {
         self.traffic.of.is_some() || !self.happened.is_empty()
     }
 
-    /// What happened since the last call, in order.
+    /// Takes the events since the last call, in order.
     pub fn take_happened(&mut self) -> Vec<Happened> {
         self.spell_out_traffic();
         std::mem::take(&mut self.happened)
     }
 
-    /// What happened since the last call takes the place of what `happened` holds, whose memory is used again.
+    /// Like `take_events`, but swaps the events into `buffer` to reuse its allocation.
     pub fn swap_happened(&mut self, happened: &mut Vec<Happened>) {
         self.spell_out_traffic();
         happened.clear();
         std::mem::swap(&mut self.happened, happened);
     }
 
-    /// Asks for [`Step::Alarm`] at a moment, after all that was made for it before. Returns its token.
+    /// Schedules a [`Step::Alarm`] at `at`, after all events already scheduled for that time. Returns its
+    /// token.
     pub fn alarm(&mut self, at: SimTime) -> u32 {
-        assert!(at >= self.now, "an alarm lies ahead");
+        assert!(at >= self.now, "an alarm cannot be set in the past");
         self.next_alarm += 1;
         self.agenda.push(at, Kind::Alarm, self.next_alarm, 0);
         self.next_alarm
@@ -411,7 +402,7 @@ impl World {
     #[inline]
     fn note(&mut self, proc: Option<ProcId>, what: What) {
         let frame = self.tape.as_ref().zip(proc).and_then(|(tape, proc)| tape.handled(proc.0));
-        // What befalls a process comes from outside.
+        // Lifecycle events are caused from outside, not by a frame.
         let frame = frame.filter(|_| !matches!(what, What::Proc(_)));
         self.happened.push(Happened { at: self.now, proc, frame, what });
     }

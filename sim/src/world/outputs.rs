@@ -1,4 +1,4 @@
-//! What a process wants is carried out.
+//! Applies the outputs of a process to the world.
 
 use broker_core::io::Output;
 use client::Output as ClientOutput;
@@ -12,7 +12,7 @@ use super::net::{Arrival, Leaving};
 use super::process::{Item, ProcId, ProcState};
 
 impl World {
-    /// Carries out what a client wants, in order.
+    /// Applies a client's outputs, in order.
     #[inline(never)]
     fn carry_out_client(&mut self, p: u32) {
         let mut items = std::mem::take(&mut self.procs[p as usize].client_out.items);
@@ -39,7 +39,7 @@ impl World {
         self.procs[p as usize].client_out.items = items;
     }
 
-    /// Carries out what a process wants, in order.
+    /// Applies a process's outputs, in order.
     #[inline(always)]
     pub(super) fn carry_out(&mut self, p: u32) {
         if self.procs[p as usize].has_other_ports() {
@@ -78,7 +78,7 @@ impl World {
                 }
             }
         }
-        // Its memory is used again.
+        // Reuse the allocation.
         self.procs[p as usize].out.items = items;
     }
 
@@ -123,7 +123,8 @@ impl World {
     #[inline(never)]
     fn resume_conn(&mut self, p: u32, conn: ConnId) {
         let inbox = &mut self.procs[p as usize].inbox;
-        // What was held back came before what waits of this connection; others do not mind.
+        // The held frames are older than this connection's items in the inbox. Their order relative to other
+        // connections does not matter.
         let mut held = Vec::new();
         self.net.resume(p, conn, |arrival| {
             held.push(match arrival {

@@ -1,4 +1,4 @@
-//! Processes: what runs in the world, and what becomes of it.
+//! Simulated processes: their specification, state and inputs.
 
 use std::any::Any;
 use std::collections::VecDeque;
@@ -16,24 +16,23 @@ use wire::drive::{ConnError, ConnId, Instant, Nanos, Now};
 use super::net::EndRef;
 use super::time::{Between, SimTime};
 
-/// A process of a world.
+/// Identifies a process in a world.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ProcId(pub u32);
 
-/// What a process is doing.
+/// Lifecycle state of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ProcState {
     /// Not running: never started, killed, or exited.
     Down,
-    /// Started, and not yet listening.
+    /// Started, but not listening yet.
     Starting,
-    /// Running.
     Running,
-    /// Running, and asked to leave.
+    /// Running, and shutting down after SIGTERM.
     Stopping,
     /// Stopped by SIGSTOP.
     Paused,
-    /// It stopped itself, as Kafka's fault handlers do.
+    /// Halted by itself, as Kafka's fault handlers do.
     Halted,
 }
 
@@ -50,122 +49,115 @@ impl fmt::Display for ProcState {
     }
 }
 
-/// What work costs a process.
+/// Virtual time that a process spends on its work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WorkCost {
-    /// Each frame that it takes.
+    /// Time per received frame.
     pub request: Nanos,
-    /// Each KiB that it takes or sends.
+    /// Time per KiB received or sent.
     pub kib: Nanos,
 }
 
 impl WorkCost {
-    /// A Kafka node: 10 µs a request and 1 µs a KiB.
+    /// Cost for a Kafka node: 10 µs per request and 1 µs per KiB.
     pub const NODE: WorkCost = WorkCost { request: Nanos::from_micros(10), kib: Nanos::from_micros(1) };
-    /// No cost: clients.
+    /// No cost; used for clients.
     pub const NONE: WorkCost = WorkCost { request: Nanos::ZERO, kib: Nanos::ZERO };
 }
 
-/// From `start` to listening: a Kafka node.
+/// Time from the start of a Kafka node until it is listening.
 pub const NODE_START: Between = Between::micros(300_000, 600_000);
 
-/// What a new incarnation of a process is made from.
+/// Context for creating a new incarnation of a [`Machine`].
 pub struct Boot<'a> {
-    /// The seed of its stream of chance: one for each process and incarnation.
+    /// Seed of the random stream, distinct for each process and incarnation.
     pub seed: [u8; 32],
-    /// 1 for the first.
+    /// Starts at 1.
     pub incarnation: u32,
-    /// The time.
     pub now: Now,
-    /// The disk of its host.
+    /// Disk of the process's host.
     pub disk: &'a mut dyn Disk,
 }
 
-/// A state machine of the test harness's own, in the place of a node. It speaks the node's language.
+/// A state machine of the test harness that runs in place of a node, with the same inputs and outputs.
 pub trait Machine: Send {
-    /// Takes one input.
+    /// Handles one input.
     fn handle(&mut self, now: Now, input: Input, disk: &mut dyn Disk, out: &mut Outputs);
-    /// When it wants [`Input::Timer`].
+    /// Returns the time of the next [`Input::Timer`], if one is needed.
     fn deadline(&self) -> Option<Instant>;
-    /// Its ports.
+    /// Returns the ports to listen on.
     fn listeners(&self) -> Vec<(u16, Listener)>;
-    /// The largest frame that it takes.
+    /// Returns the maximum accepted frame size, in bytes.
     fn frame_limit(&self) -> i32 {
         i32::MAX
     }
-    /// A copy.
     fn box_clone(&self) -> Box<dyn Machine>;
-    /// Itself, for tests that look inside.
+    /// Allows tests to downcast and inspect the machine.
     fn as_any(&self) -> &dyn Any;
 }
 
-/// Makes the [`Machine`] of a new incarnation.
+/// Creates the [`Machine`] of a new incarnation.
 pub type MachineMaker = Arc<dyn Fn(Boot<'_>) -> Box<dyn Machine> + Send + Sync>;
 
-/// What a client process of a new incarnation is made from.
+/// Context for creating a new incarnation of a client.
 #[derive(Clone, Copy)]
 pub struct ClientBoot<'a> {
-    /// The seed of its stream of chance: one for each process and incarnation.
+    /// Seed of the random stream, distinct for each process and incarnation.
     pub seed: [u8; 32],
-    /// 1 for the first.
+    /// Starts at 1.
     pub incarnation: u32,
-    /// The time.
     pub now: Now,
-    /// Whether its host can resolve a name.
+    /// Returns true if the client's host can resolve a name.
     pub resolves: &'a dyn Fn(&str) -> bool,
 }
 
-/// Makes the client process of a new incarnation, or says in words why it cannot.
+/// Creates the client process of a new incarnation, or returns an error message.
 pub type ClientMaker = Arc<dyn Fn(ClientBoot<'_>) -> Result<client::Process, String> + Send + Sync>;
 
-/// What a Kafka node is made from.
+/// Parameters for creating a Kafka node.
 #[derive(Clone)]
 pub struct NodeSetup {
-    /// Its configuration.
     pub config: Arc<NodeConfig>,
-    /// What its disk is formatted with.
+    /// Cluster metadata with which the node's disk is formatted.
     pub cluster: NewCluster,
 }
 
-/// How the incarnations of a process are made.
+/// Creates the incarnations of a process.
 #[derive(Clone)]
 pub enum Make {
-    /// A Kafka node, from what its disk holds.
+    /// A Kafka node, opened from its disk.
     Node(NodeSetup),
-    /// A client.
     Client(ClientMaker),
     /// A state machine of the test harness.
     Machine(MachineMaker),
 }
 
-/// One process of the world.
+/// Specification of a process.
 #[derive(Clone)]
 pub struct ProcSpec {
-    /// `broker-1`, `shop.2`.
+    /// For example `broker-1` or `shop.2`.
     pub name: String,
-    /// Its host's name; processes may share one.
+    /// Name of the host, which several processes may share.
     pub host: String,
-    /// From start to running (and listening).
+    /// Time from the start until the process is running and listening.
     pub start: Between,
-    /// What work costs it.
     pub cost: WorkCost,
-    /// How its incarnations are made.
     pub make: Make,
 }
 
 impl ProcSpec {
-    /// A Kafka node on a host of its own name, with the usual cost of work.
+    /// Specifies a Kafka node with the default costs, on a host of the same name.
     pub fn node(name: &str, setup: NodeSetup) -> ProcSpec {
         let (name, host) = (name.to_owned(), name.to_owned());
         ProcSpec { name, host, start: NODE_START, cost: WorkCost::NODE, make: Make::Node(setup) }
     }
 
-    /// A client process, which starts at once and whose work costs nothing.
+    /// Specifies a client process, which starts immediately and whose work takes no time.
     pub fn client(name: &str, host: &str, make: ClientMaker) -> ProcSpec {
         ProcSpec::of_client(name, host, Make::Client(make))
     }
 
-    /// The same for what takes a client's place.
+    /// Like [`ProcSpec::client`], but for any factory.
     pub fn of_client(name: &str, host: &str, make: Make) -> ProcSpec {
         let (name, host) = (name.to_owned(), host.to_owned());
         let start = Between::exactly(Nanos::ZERO);
@@ -173,13 +165,10 @@ impl ProcSpec {
     }
 }
 
-/// What runs in a process.
+/// The state machine that runs in a process.
 pub(super) enum Slot {
-    /// Nothing.
     Empty,
-    /// A Kafka node.
     Node(Box<Node>),
-    /// A client.
     Client(Box<client::Process>),
     /// A state machine of the test harness.
     Machine(Box<dyn Machine>),
@@ -197,7 +186,7 @@ impl Clone for Slot {
 }
 
 impl Slot {
-    /// Its open ports, with the largest frame that each takes.
+    /// Returns the open ports, each with its listener and its frame size limit.
     pub(super) fn listeners(&self) -> Vec<(u16, Listener, i32)> {
         match self {
             Slot::Empty | Slot::Client(_) => Vec::new(),
@@ -214,7 +203,8 @@ impl Slot {
         }
     }
 
-    /// Changes whenever the open ports of a node do. Those of others never change.
+    /// Returns a value that changes whenever a node's open ports change. The ports of other processes never
+    /// change.
     #[inline(never)]
     pub(super) fn ports_mark(&self) -> u64 {
         match self {
@@ -225,7 +215,7 @@ impl Slot {
         }
     }
 
-    /// Whether every port is open that it will ever open.
+    /// Returns true if all ports that the process will ever open are open.
     pub(super) fn has_all_ports_open(&self) -> bool {
         match self {
             Slot::Node(node) => node.listeners().count() == node.all_listeners().count(),
@@ -244,7 +234,7 @@ impl Slot {
     }
 }
 
-/// What waits to be taken by a process.
+/// An input that is waiting in a process's inbox.
 #[derive(Clone, Debug)]
 pub(super) enum Item {
     Start,
@@ -263,7 +253,7 @@ pub(super) enum Item {
 }
 
 impl Item {
-    /// The connection that it is about.
+    /// Returns the connection that the input belongs to, if any.
     pub(super) fn conn(&self) -> Option<ConnId> {
         match self {
             Item::Accepted { conn, .. }
@@ -283,15 +273,15 @@ impl Item {
     }
 }
 
-/// What a process can be given.
+/// Conversion to the input types of clients and nodes.
 pub(super) trait IntoInput {
-    /// As a client's input; `None` for what clients have no use for.
+    /// Converts to a client's input, or returns `None` if it does not apply to clients.
     fn for_client(self) -> Option<client::Input>;
-    /// As a node's input; `None` for what nodes have no use for.
+    /// Converts to a node's input, or returns `None` if it does not apply to nodes.
     fn for_node(self) -> Option<Input>;
 }
 
-/// A frame, which most inputs are.
+/// Fast path for frames, the most common input.
 impl IntoInput for (ConnId, Rope) {
     fn for_client(self) -> Option<client::Input> {
         Some(client::Input::Frame { conn: self.0, frame: self.1 })
@@ -314,7 +304,7 @@ impl IntoInput for Item {
             Item::Shutdown => client::Input::Stop,
             Item::Stdin { bytes } => client::Input::Stdin { bytes },
             Item::StdinClosed => client::Input::StdinClosed,
-            // Clients listen nowhere, wait for answers rather than fill buffers, and have no disk.
+            // Clients do not listen, wait for responses instead of filling buffers, and have no disk.
             Item::Accepted { .. } | Item::Oversized { .. } | Item::Sent { .. } | Item::Synced { .. } => {
                 return None;
             }
@@ -338,7 +328,7 @@ impl IntoInput for Item {
     }
 }
 
-/// One process as the world keeps it.
+/// Runtime state of a process.
 #[derive(Clone)]
 pub(super) struct Proc {
     pub name: Arc<str>,
@@ -347,29 +337,30 @@ pub(super) struct Proc {
     pub state: ProcState,
     pub paused: bool,
     pub incarnation: u32,
-    /// The incarnation that the runtime has executed.
+    /// The last incarnation that the runtime has executed.
     pub executed: u32,
     pub slot: Slot,
     pub out: Outputs,
     pub client_out: client::Outputs,
-    /// [`Slot::ports_mark`] when its ports were last told to the network.
+    /// `Slot::ports_fingerprint` when the ports were last registered with the network.
     pub ports_mark: u64,
     /// [`Slot::has_all_ports_open`] at that time.
     pub ports_open: bool,
     pub inbox: VecDeque<Item>,
-    /// Its outputs leave, and it takes the next input, at this instant.
+    /// Time at which the process's outputs are applied and it takes its next input.
     pub busy_until: Option<SimTime>,
-    /// How much of that its disk's stalls have made.
+    /// Part of the busy time that was caused by disk stalls.
     pub stalled: Nanos,
-    /// What came due while it was paused.
+    /// True if the corresponding event became due while the process was paused.
     pub missed_wake: bool,
     pub missed_boot: bool,
-    /// When its timer is in the agenda, soonest last: a deadline that moves on leaves its key behind, to be looked at
-    /// again when that is due, so that a far deadline has one key however often a near one comes before it.
+    /// Times of this process's timer events in the queue, earliest last. When the deadline moves, the old
+    /// event stays queued and is rechecked when it is due. A distant deadline thus needs only one event,
+    /// however many nearer ones precede it.
     pub timers: Vec<SimTime>,
     pub timer_waits: bool,
     pub exit_code: Option<i32>,
-    /// How many times its disk was wiped.
+    /// Number of times that the disk was wiped.
     pub wiped: u32,
 }
 
@@ -400,38 +391,38 @@ impl Proc {
         }
     }
 
-    /// Whether there is a process at all.
+    /// Returns true if the process exists: it is starting, running or stopping.
     pub fn lives(&self) -> bool {
         matches!(self.state, ProcState::Starting | ProcState::Running | ProcState::Stopping)
     }
 
-    /// Whether it takes an input now.
+    /// Returns true if the process can take an input now.
     #[inline]
     pub fn is_free(&self) -> bool {
         self.busy_until.is_none() && !self.paused
     }
 
-    /// Whether the network was told of other ports than those that are open. A node closes none before it is asked to
-    /// stop, so one with all ports open need not be asked.
+    /// Returns true if the open ports differ from those registered with the network. A node closes no port
+    /// before it is asked to stop, so the comparison is skipped while a running node has all its ports open.
     #[inline]
     pub fn has_other_ports(&self) -> bool {
         let stays_open = self.ports_open && self.state == ProcState::Running;
         !stays_open && self.slot.ports_mark() != self.ports_mark
     }
 
-    /// A connection id that was never used.
+    /// Allocates a new connection id.
     pub fn next_conn(&mut self) -> ConnId {
         self.out.next_conn()
     }
 
-    /// Bytes of the frames that it wants sent.
+    /// Returns the total size of the frames in the pending outputs.
     #[inline]
     pub fn bytes_to_send(&self) -> usize {
         let len = |output: &Output| if let Output::Send { frame, .. } = output { frame.len() } else { 0 };
         self.out.items.iter().map(len).sum()
     }
 
-    /// Whether it is the process that uses its host's disk.
+    /// Returns true if this is the process that uses its host's disk.
     pub fn owns_disk(&self) -> bool {
         match self.spec.make {
             Make::Node(_) | Make::Machine(_) => true,
@@ -439,7 +430,7 @@ impl Proc {
         }
     }
 
-    /// Forgets all that dies with the process.
+    /// Discards all state that does not survive the process.
     pub fn clear(&mut self, state: ProcState) {
         self.state = state;
         self.paused = false;

@@ -1,7 +1,8 @@
-//! XXH3 with 128 bits over a stream of bytes.
+//! Streaming 128-bit XXH3.
 //!
-//! Two libraries compute the same. twox-hash needs half the instructions, since it uses AVX2 where the processor has it;
-//! but it counts bytes in a `usize`, and in a browser a long run has more than 32 bits can count.
+//! Two libraries compute the same hash. twox-hash needs half the instructions, since it uses AVX2 where
+//! available. But it counts bytes in a `usize`, which a long run overflows on a 32-bit target such as a
+//! browser.
 
 #[cfg(target_pointer_width = "64")]
 type Library = twox_hash::xxhash3_128::Hasher;
@@ -13,7 +14,7 @@ type Library = xxhash_rust::xxh3::Xxh3;
 pub struct RunningHash(Library);
 
 impl RunningHash {
-    /// Adds bytes. How they are cut into pieces does not matter.
+    /// Adds bytes. The hash does not depend on how they are split into pieces.
     #[inline]
     pub fn update(&mut self, bytes: &[u8]) {
         #[cfg(target_pointer_width = "64")]
@@ -22,7 +23,6 @@ impl RunningHash {
         self.0.update(bytes);
     }
 
-    /// The hash.
     pub fn value(&self) -> u128 {
         #[cfg(target_pointer_width = "64")]
         return self.0.finish_128();

@@ -1,4 +1,4 @@
-//! The world's loop: what is due is handed to the process that it concerns, and what that wants is carried out.
+//! The world's event loop: delivers each due event to its process, and applies the process's outputs.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -22,50 +22,47 @@ use super::runtime::panic_text;
 use super::time::SimTime;
 use super::{STEPS_AN_INSTANT, World};
 
-/// What a step was about.
+/// The outcome of one step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// A process handled something, or what it had done took effect.
+    /// A process handled an input, or its outputs took effect.
     Ran(ProcId),
-    /// Nothing that a process hears of.
+    /// An internal event that no process observes.
     Inside,
-    /// An alarm that was asked for.
+    /// An alarm fired; contains its token.
     Alarm(u32),
 }
 
-/// Why a world does not go on.
+/// A failure that stops the world.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WorldError {
-    /// No progress: too many steps at one instant.
+    /// Too many steps happened at one instant.
     #[error("no progress at {at}: {STEPS_AN_INSTANT} steps at one instant, the last of them:\n  {}", last.join("\n  "))]
     Livelock {
-        /// When.
         at: SimTime,
-        /// The last ten events.
+        /// The last ten digested items.
         last: Vec<String>,
     },
-    /// A process stopped on an assertion.
+    /// A process panicked.
     #[error("{name} stopped on an assertion at {at}: {text}")]
     Assertion {
-        /// When.
         at: SimTime,
-        /// The process.
         proc: ProcId,
-        /// Its name.
         name: String,
-        /// What the assertion says, and where it stands.
+        /// Message and source location of the panic.
         text: String,
     },
 }
 
-/// A node checks after each input what that input touched; after so many inputs of the world it checks everything.
+/// Interval, in inputs of the whole world, at which a node checks all its invariants. After other inputs it
+/// checks only those that the input affected.
 const FULL_CHECK_EVERY: u64 = 4096;
 
-/// Steps before the bound from which the last events are kept.
+/// Number of steps before the livelock limit at which recording of recent items starts.
 const LAST_EVENTS: u32 = 200;
 
 impl World {
-    /// Every node that runs checks everything: for the end of a run.
+    /// Checks all invariants of every running node. Called at the end of a run.
     pub fn check_nodes(&mut self) -> Result<(), WorldError> {
         for p in 0..self.procs.len() {
             let Slot::Node(node) = &self.procs[p].slot else { continue };
@@ -76,15 +73,15 @@ impl World {
         self.check_failure()
     }
 
-    /// Takes the next thing that happens. `None`: nothing will ever happen by itself.
+    /// Processes the next event. Returns `None` if the event queue is empty.
     pub fn step(&mut self) -> Result<Option<Step>, WorldError> {
         self.check_failure()?;
         let step = self.agenda.pop().map(|key| self.happen(key));
         self.check_failure().map(|()| step)
     }
 
-    /// Takes steps, at least one, up to and at `limit`: until something is told or a process has ended, or until one was
-    /// at `look` or later.
+    /// Takes at least one step, and continues up to and including `limit`. Stops early if an event is
+    /// emitted, a process exits, or a step happens at or after `poll_at`.
     pub(super) fn step_quietly(&mut self, limit: SimTime, look: SimTime) {
         while self.failure.is_none()
             && let Some(key) = self.agenda.pop()
@@ -96,7 +93,8 @@ impl World {
         }
     }
 
-    /// Whether something was told, it is `look` or later, or nothing more happens up to `limit`.
+    /// Returns true if an event is pending, `poll_at` has been reached, or nothing is scheduled up to
+    /// `limit`.
     #[inline(always)]
     pub fn must_look(&self, limit: SimTime, look: SimTime) -> bool {
         self.has_happened() || self.now >= look || self.next_at().is_none_or(|next| next > limit)
@@ -155,10 +153,10 @@ impl World {
         Step::Ran(ProcId(p))
     }
 
-    /// Moves the world's clock.
+    /// Advances the world's clock.
     #[inline(always)]
     pub(super) fn move_to(&mut self, at: SimTime) {
-        assert!(at >= self.now, "time does not go back");
+        assert!(at >= self.now, "virtual time never goes backwards");
         if at > self.now {
             self.now = at;
             if self.steps_here + LAST_EVENTS > STEPS_AN_INSTANT {
@@ -168,7 +166,7 @@ impl World {
         }
     }
 
-    /// Counts what happens at one instant.
+    /// Counts a step at the current instant, to detect livelocks.
     #[inline]
     fn tick(&mut self) {
         self.steps_here += 1;
@@ -215,7 +213,7 @@ impl World {
         Step::Ran(ProcId(p))
     }
 
-    /// Gives a process something: now if it is free, else it waits.
+    /// Delivers an input to a process: immediately if the process is free, otherwise through its inbox.
     #[inline]
     pub(super) fn deliver(&mut self, p: u32, item: Item) {
         let proc = &mut self.procs[p as usize];
@@ -227,7 +225,7 @@ impl World {
         self.take_waiting(p);
     }
 
-    /// Lets a process take what waits, until it is busy.
+    /// Feeds a process from its inbox until it is busy.
     #[inline(always)]
     fn take_waiting(&mut self, p: u32) {
         if !self.procs[p as usize].inbox.is_empty() {
@@ -248,7 +246,7 @@ impl World {
         }
     }
 
-    /// A process takes one input.
+    /// Passes one input to a process.
     fn take(&mut self, p: u32, item: Item) {
         match item {
             Item::Frame { conn, end, frame } => {
@@ -259,7 +257,7 @@ impl World {
             Item::Timer => {
                 let proc = &mut self.procs[p as usize];
                 proc.timer_waits = false;
-                // It may have been handled by what came before it.
+                // An earlier input may already have handled the deadline.
                 if proc.slot.deadline().is_none_or(|deadline| deadline > self.now.mono()) {
                     return self.arm_timer(p);
                 }
@@ -280,7 +278,7 @@ impl World {
         self.counts.frames += 1;
         self.counts.frame_bytes += bytes as u64;
         self.digest.item(ItemKind::FrameTaken, self.now, p, conn.0, bytes as u64);
-        // For the film: what the process does next comes from this.
+        // For the film: this frame is the cause of the process's next outputs.
         if let Some(tape) = &mut self.tape {
             tape.taken(self.now, p, end, self.net.proc_at(end.peer()), bytes);
         }
@@ -315,12 +313,12 @@ impl World {
             Item::Start => (ItemKind::Verb, 1, 0),
             Item::Shutdown => (ItemKind::Verb, 2, 0),
             Item::StdinClosed => (ItemKind::Stdin, 1, 0),
-            Item::Frame { .. } | Item::Timer => unreachable!("digested where they are taken"),
+            Item::Frame { .. } | Item::Timer => unreachable!("frames and timers are digested by take_frame and take"),
         };
         self.digest.item(kind, self.now, p, a, len);
     }
 
-    /// Calls the state machine in the slot. `None`: it is no more.
+    /// Calls the process's state machine. Returns the time spent on its disk, or `None` if it panicked.
     #[inline(always)]
     fn handle(&mut self, p: u32, item: impl IntoInput) -> Option<Nanos> {
         self.counts.events += 1;
@@ -380,7 +378,7 @@ impl World {
         self.failure = Some(WorldError::Assertion { at, proc, name, text: text.to_owned() });
     }
 
-    /// The process is busy for what its input and its outputs cost; then the outputs leave.
+    /// Keeps the process busy for the cost of its input and outputs. The outputs are applied afterwards.
     #[inline(always)]
     fn spend(&mut self, p: u32, request: bool, taken: usize, disk_cost: Nanos) {
         let proc = &mut self.procs[p as usize];
@@ -402,7 +400,7 @@ impl World {
         self.agenda.push(until, Kind::Wake, p, proc.incarnation);
     }
 
-    /// A process is no longer busy.
+    /// Ends a process's busy period.
     #[inline(always)]
     fn wake(&mut self, p: u32, incarnation: u32) -> Step {
         let proc = &mut self.procs[p as usize];
@@ -417,7 +415,7 @@ impl World {
         Step::Ran(ProcId(p))
     }
 
-    /// What a process did takes effect, and it takes what waits.
+    /// Applies a process's pending outputs and feeds it from its inbox.
     #[inline(always)]
     pub(super) fn free(&mut self, p: u32) {
         self.procs[p as usize].busy_until = None;
@@ -426,7 +424,7 @@ impl World {
         self.take_waiting(p);
     }
 
-    /// Puts a process's deadline into the agenda, if nothing earlier is there.
+    /// Schedules a timer for a process's deadline, unless an earlier one is already scheduled.
     #[inline(always)]
     fn arm_timer(&mut self, p: u32) {
         let proc = &mut self.procs[p as usize];
@@ -447,7 +445,7 @@ impl World {
             return Step::Inside;
         }
         let due = proc.timers.pop();
-        assert_eq!(due, Some(self.now), "timers come soonest first");
+        assert_eq!(due, Some(self.now), "a process's timers fire in order of time");
         if proc.timer_waits {
             return Step::Inside;
         }
@@ -473,7 +471,7 @@ impl World {
         Step::Ran(ProcId(synced.proc))
     }
 
-    /// A started process runs, and listens.
+    /// Completes the start of a process: creates its state machine and opens its ports.
     #[cold]
     #[inline(never)]
     pub(super) fn boot(&mut self, p: u32, incarnation: u32) -> Step {
@@ -506,14 +504,15 @@ impl World {
         self.tell_ports(p);
         self.happens(Some(ProcId(p)), What::Proc(ProcEvent::Running));
         if matches!(self.procs[p as usize].slot, Slot::Client(_)) {
-            // Before what came for its standard input meanwhile.
+            // `Start` must precede any standard input that arrived in the meantime.
             self.procs[p as usize].inbox.push_front(Item::Start);
         }
         self.free(p);
         Step::Ran(ProcId(p))
     }
 
-    /// A node opens and closes its listeners while it runs; connections that stand stay.
+    /// Registers a process's open ports with the network, since a node opens and closes listeners while it
+    /// runs. Established connections are not affected.
     #[cold]
     #[inline(never)]
     pub(super) fn tell_ports(&mut self, p: u32) {
@@ -526,7 +525,7 @@ impl World {
         }
     }
 
-    /// Makes the state machine of a new incarnation. `None`: it stopped on an assertion.
+    /// Creates the state machine of a new incarnation. Returns `None` if that panicked.
     fn open(&mut self, p: u32) -> Option<Result<Slot, String>> {
         let World { procs, hosts, chunks, agenda, digest, now, spec, net, .. } = self;
         let proc = &mut procs[p as usize];
@@ -575,7 +574,7 @@ impl World {
         }
     }
 
-    /// Formats the disk of a Kafka node, durably, with directory ids of its own.
+    /// Durably formats the disk of a Kafka node, with new directory ids.
     pub(super) fn format_disk(&mut self, p: u32, cluster: &NewCluster, times: u32) -> Result<(), String> {
         let World { procs, hosts, chunks, agenda, digest, now, spec, .. } = self;
         let proc = &mut procs[p as usize];
@@ -596,12 +595,12 @@ impl World {
         let seed = derive_seed(spec.seed, &format!("format/{}/{times}", proc.name));
         Node::format(&setup.config, cluster, seed, clocks, &StdCodecs, &mut disk)
             .map_err(|e| e.to_string())?;
-        // The tool that formats waits until all of it is on the medium.
+        // The format tool waits until everything is durable.
         host.disk.power_loss(chunks, *now, Unsynced::Kept);
         Ok(())
     }
 
-    /// A process ended by itself; the runtime will be told.
+    /// Handles a process that exited by itself, and queues it for the runtime to reap.
     #[cold]
     #[inline(never)]
     pub(super) fn end_process(&mut self, p: u32, state: ProcState, how: Leaving) {
@@ -609,7 +608,7 @@ impl World {
         self.gone(p, state, how);
     }
 
-    /// A process is no more.
+    /// Releases the state, connections and open files of a process that has ended.
     pub(super) fn gone(&mut self, p: u32, state: ProcState, how: Leaving) {
         self.tell_of_the_last_step(p);
         self.comings += 1;
@@ -621,7 +620,8 @@ impl World {
         }
     }
 
-    /// A process dies within a step: its messages are never sent, but what it did is done, and on its disk.
+    /// Emits the events of a process that dies within a step. Its frames are never sent, but its other
+    /// effects have happened and are on its disk.
     fn tell_of_the_last_step(&mut self, p: u32) {
         for output in std::mem::take(&mut self.procs[p as usize].out.items) {
             if let Output::Event(event) = output {

@@ -1,7 +1,8 @@
-//! The frames of a run, kept for a film: when each was sent and taken, and which one brought about which.
+//! Captures the frames of a run for a film: when each was sent and received, and which frame caused it.
 //!
-//! What a process sends leaves it only after it has handled an input. So the frame that it handled last is the cause of
-//! what it sends and tells next; a timer, a disk or a verb has none.
+//! A process sends frames only after it has handled an input. The frame that it handled last is therefore the
+//! cause of its next frames and events. Outputs that follow a timer, a disk completion or a verb have no
+//! cause.
 
 use std::collections::VecDeque;
 
@@ -10,37 +11,34 @@ use wire::Rope;
 use super::net::EndRef;
 use super::time::SimTime;
 
-/// A frame that was sent.
+/// A captured frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Flight {
-    /// When it left its sender.
+    /// Time at which the frame left its sender.
     pub sent: SimTime,
-    /// When its receiver took it; absent if that never happened.
+    /// Time at which the receiver took the frame, or `None` if it never did.
     pub taken: Option<SimTime>,
-    /// The sending process.
     pub from: u32,
-    /// The receiving process.
     pub to: u32,
-    /// The key of the request, or of the request that this answers; -1 if the bytes do not say.
+    /// API key of the request, or of the request that this responds to; -1 if unknown.
     pub api: i16,
-    /// Whether it is an answer.
     pub answers: bool,
-    /// Its size, prefix included.
+    /// Size, including the size prefix.
     pub bytes: u32,
-    /// The place of the frame that the sender had handled.
+    /// Index of the frame that the sender had handled last.
     pub cause: Option<u32>,
-    /// Its connection; no two have the same number.
+    /// Unique id of the connection.
     pub connection: u64,
-    /// The port to which that was made.
+    /// Destination port of the connection.
     pub port: u16,
 }
 
-/// What one end of a connection has not taken yet, and what it has asked and was not answered.
+/// The frames in flight to one end of a connection, and that end's outstanding requests.
 #[derive(Clone, Debug, Default)]
 struct Way {
     generation: u32,
     flying: VecDeque<u32>,
-    /// Correlation ids and API keys.
+    /// Correlation id and API key of each request that has no response yet.
     asked: VecDeque<(i32, i16)>,
 }
 
@@ -48,36 +46,36 @@ struct Way {
 #[derive(Clone, Debug, Default)]
 pub struct Tape {
     frames: Vec<Flight>,
-    /// By receiving end.
+    /// Indexed by receiving end.
     ways: Vec<Way>,
-    /// By process: the frame that it has handled last.
+    /// Index of the frame that each process handled last.
     handled: Vec<Option<u32>>,
-    /// By frame: its bytes, if they are kept.
+    /// Bytes of each frame, if they are captured.
     contents: Option<Vec<Rope>>,
 }
 
 impl Tape {
-    /// An empty one. `bytes`: whether those of the frames are kept.
+    /// Creates an empty capture, which also keeps the frames' content if `bytes` is set.
     pub fn new(bytes: bool) -> Tape {
         Tape { contents: bytes.then(Vec::new), ..Tape::default() }
     }
 
-    /// The frames, and their bytes if they were kept.
+    /// Returns the frames, and their bytes if those were captured.
     pub fn into_frames(self) -> (Vec<Flight>, Vec<Rope>) {
         (self.frames, self.contents.unwrap_or_default())
     }
 
-    /// The frame that a process has handled last, if that was its last input.
+    /// Returns the frame that a process handled last, if its last input was a frame.
     pub(super) fn handled(&self, proc: u32) -> Option<u32> {
         self.handled.get(proc as usize).copied().flatten()
     }
 
-    /// A process takes an input that is no frame.
+    /// Records that a process handles an input other than a frame.
     pub(super) fn other_input(&mut self, proc: u32) {
         self.now_handles(proc, None);
     }
 
-    /// A process sends a frame to the other end of a connection.
+    /// Records that a process sends a frame to `end`.
     #[cold]
     #[inline(never)]
     pub(super) fn sent(&mut self, at: SimTime, from: u32, (end, to, port): (EndRef, u32, u16), frame: &Rope) {
@@ -102,8 +100,8 @@ impl Tape {
         self.way(end).flying.push_back(place);
     }
 
-    /// A process takes a frame of so many bytes, prefix not included. Of bytes that were not sent frame by frame, only the
-    /// sender is known.
+    /// Records that a process takes a frame of `bytes` bytes, excluding the prefix. If the bytes were not
+    /// sent as a single frame, only the sender is known.
     #[cold]
     #[inline(never)]
     pub(super) fn taken(&mut self, at: SimTime, proc: u32, end: EndRef, from: u32, bytes: usize) {
@@ -141,7 +139,7 @@ impl Tape {
     }
 }
 
-/// What is known of one end. A place in the table of connections is used again, and then begins anew.
+/// Returns the state of one end, and resets it if the connection's slot has been reused.
 fn way(ways: &mut Vec<Way>, end: EndRef) -> &mut Way {
     let (place, generation) = end.place();
     if ways.len() <= place {

@@ -1,7 +1,8 @@
-//! Traffic: frames, and the events that come with every batch.
+//! Fast path for traffic: frames, and the events that accompany every batch.
 //!
-//! Nearly all steps have no other outputs. Their events are not moved into a [`Happened`] each: the list in which the
-//! process left them is kept as it is, until somebody has heard it. It comes before everything else that has happened.
+//! Nearly all steps have no other outputs. Instead of moving each of their events into a `SimEvent`, the
+//! world keeps the process's output list as it is until it has been consumed. These events precede all other
+//! pending events.
 
 use broker_core::event::Event;
 use broker_core::io::Output;
@@ -14,24 +15,24 @@ use super::happened::{Happened, What};
 use super::process::{Proc, ProcId};
 use super::time::SimTime;
 
-/// The outputs of one step. Its frames are sent, and empty here.
+/// The outputs of one step. Their frames have already been sent, and are empty here.
 #[derive(Clone, Debug, Default)]
 pub struct Traffic {
-    /// Whose and when; absent if there is none.
+    /// Process and time of the step, or `None` if no traffic is pending.
     pub of: Option<(ProcId, SimTime)>,
     node: Vec<Output>,
     client: Vec<ClientOutput>,
 }
 
 impl Traffic {
-    /// What a node has told.
+    /// Returns the events, if the process is a node.
     pub fn of_node(&self) -> impl Iterator<Item = &Event> {
         self.node
             .iter()
             .filter_map(|output| if let Output::Event(event) = output { Some(event) } else { None })
     }
 
-    /// What a client has told.
+    /// Returns the events, if the process is a client.
     pub fn of_client(&self) -> impl Iterator<Item = &ClientEvent> {
         self.client
             .iter()
@@ -39,7 +40,7 @@ impl Traffic {
     }
 }
 
-/// An output of a node or of a client.
+/// An output of a node or a client.
 pub(super) trait Carried: Sized {
     fn is_traffic(&self) -> bool;
     fn take_frame(&mut self) -> Option<(ConnId, Rope)>;
@@ -88,7 +89,8 @@ impl Carried for ClientOutput {
 }
 
 impl World {
-    /// Carries out what a process wants, if it is traffic and nothing else waits to be heard. Whether it did.
+    /// Applies a process's outputs on the fast path, provided that they are all traffic and no other events
+    /// are pending. Returns false if it does not apply.
     #[inline(always)]
     pub(super) fn carry_traffic<O: Carried>(&mut self, p: u32) -> bool {
         if self.has_happened() || self.tape.is_some() {
@@ -111,17 +113,17 @@ impl World {
         true
     }
 
-    /// The traffic that nobody has heard yet.
+    /// Returns the traffic that has not been consumed yet.
     pub fn traffic(&self) -> &Traffic {
         &self.traffic
     }
 
-    /// It was heard.
+    /// Marks the pending traffic as consumed.
     pub fn forget_traffic(&mut self) {
         self.traffic.of = None;
     }
 
-    /// Puts traffic that nobody has heard before everything else that has happened.
+    /// Converts pending traffic to ordinary events, at the front of the event list.
     pub(super) fn spell_out_traffic(&mut self) {
         let Some((proc, at)) = self.traffic.of.take() else { return };
         let happened = |what| Happened { at, proc: Some(proc), frame: None, what };

@@ -1,7 +1,7 @@
-//! What a scenario does to the world.
+//! The operations that a scenario performs on the world.
 //!
-//! Starting, killing, pausing and resuming go through the runtime and are methods of [`Stage`](super::Stage); what they
-//! do to the world is here.
+//! Starting, killing, pausing and resuming go through the runtime and are methods of
+//! [`Simulation`](super::Simulation). This module implements their effects on the world.
 
 use broker_core::node::NewCluster;
 use bytes::Bytes;
@@ -16,18 +16,16 @@ use super::net::{Arrival, Leaving};
 use super::process::{Item, Make, ProcId, ProcState};
 use super::{SimTime, World};
 
-/// Why a verb was refused.
+/// The reason why a verb was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum VerbError {
-    /// What runs cannot be started.
+    /// A running process cannot be started.
     #[error("{0} is running already")]
     Runs(String),
-    /// What is down can neither be killed, stopped nor paused.
+    /// A process that is down cannot be killed, stopped or paused.
     #[error("{name} is {state}")]
     NotRunning {
-        /// The process.
         name: String,
-        /// What it is doing.
         state: ProcState,
     },
     /// Only a paused process can be resumed.
@@ -39,23 +37,22 @@ pub enum VerbError {
     /// The disk of a node could not be formatted.
     #[error("{0}")]
     Format(String),
-    /// Nobody took a snapshot of that name.
+    /// There is no snapshot with this name.
     #[error("there is no snapshot \"{0}\" yet")]
     NoSnapshot(String),
-    /// No such file on the disk.
+    /// A disk operation failed, for example because the file does not exist.
     #[error("{0}")]
     Disk(#[from] broker_core::disk::DiskError),
 }
 
-/// Which way of a cut or a link.
+/// Direction of a cut or a link change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub enum Direction {
-    /// Both ways.
     #[default]
     Both,
-    /// What the first set sends to the second.
+    /// From the first set to the second.
     Forth,
-    /// What the second set sends to the first.
+    /// From the second set to the first.
     Back,
 }
 
@@ -78,7 +75,7 @@ impl World {
         Ok(())
     }
 
-    /// A new process begins: the host is on, and the process will run after its start time.
+    /// Starts a new incarnation: powers the host on, and schedules the boot after the process's start time.
     pub(super) fn begin(&mut self, id: ProcId) {
         self.verb(id.0, "start");
         let proc = &mut self.procs[id.0 as usize];
@@ -94,13 +91,13 @@ impl World {
         self.happens(Some(id), What::Proc(ProcEvent::Started { incarnation }));
     }
 
-    /// The runtime executed a process.
+    /// Records that the runtime has executed a process.
     pub(super) fn executed(&mut self, id: ProcId) {
         let proc = &mut self.procs[id.0 as usize];
         proc.executed = proc.incarnation;
     }
 
-    /// The runtime says that a process is no more.
+    /// Tears down a process that the runtime has killed.
     pub(super) fn reset(&mut self, id: ProcId, how: Leaving) {
         if self.procs[id.0 as usize].lives() {
             self.gone(id.0, ProcState::Down, how);
@@ -125,7 +122,7 @@ impl World {
         self.procs[id.0 as usize].paused
     }
 
-    /// A paused process goes on: with what came due meanwhile, at this instant.
+    /// Resumes a paused process. Events that became due in the meantime are handled at this instant.
     pub(super) fn resumed(&mut self, id: ProcId) {
         self.verb(id.0, "resume");
         let proc = &mut self.procs[id.0 as usize];
@@ -141,7 +138,8 @@ impl World {
         }
     }
 
-    /// SIGTERM. A process that is still starting just ends: `true`, and the runtime must be told.
+    /// SIGTERM. Returns true if the process is still starting, in which case the caller must end it through
+    /// the runtime.
     pub(super) fn ask_to_stop(&mut self, id: ProcId) -> Result<bool, VerbError> {
         self.must_run(id)?;
         self.verb(id.0, "stop");
@@ -157,12 +155,12 @@ impl World {
         }
     }
 
-    /// The processes that live on a host.
+    /// Returns the processes that are alive on a host.
     pub(super) fn living_on(&self, host: u32) -> Vec<ProcId> {
         self.procs().filter(|p| self.host_of(*p) == host && self.procs[p.0 as usize].lives()).collect()
     }
 
-    /// A host loses its power; its processes are gone already.
+    /// Applies a power loss to a host whose processes have already ended.
     pub(super) fn power_lost(&mut self, host: u32, procs: &[ProcId], unsynced: Unsynced) {
         self.verb(host, "power off");
         self.net.set_host_on(host, false);
@@ -172,7 +170,7 @@ impl World {
         }
     }
 
-    /// Formats the disk of a Kafka node as `kafka-storage format` does, before its first start.
+    /// Formats the disk of a Kafka node before its first start, as `kafka-storage format` does.
     pub fn format(&mut self, id: ProcId) -> Result<(), VerbError> {
         let Make::Node(setup) = &self.procs[id.0 as usize].spec.make else { return Ok(()) };
         let cluster = setup.cluster.clone();
@@ -180,8 +178,8 @@ impl World {
         self.format_disk(id.0, &cluster, 0).map_err(VerbError::Format)
     }
 
-    /// A new, empty, healthy disk for a process that is down; a Kafka node's is formatted for the same cluster and id,
-    /// with new directory ids.
+    /// Gives a process that is down an empty, healthy disk. A Kafka node's disk is formatted for the same
+    /// cluster and node id, with new directory ids.
     pub fn wipe(&mut self, id: ProcId) -> Result<(), VerbError> {
         if self.procs[id.0 as usize].lives() {
             return Err(VerbError::NotDown(self.name(id).to_string()));
@@ -192,7 +190,7 @@ impl World {
         let (host, wiped) = (proc.host, proc.wiped);
         self.hosts[host as usize].disk.wipe(&mut self.chunks);
         if let Make::Node(setup) = &self.procs[id.0 as usize].spec.make {
-            // The quorum has its voters already: the new disk learns them from it.
+            // The quorum already has its voters, and the node learns them from it.
             let cluster = NewCluster { voters: None, ..setup.cluster.clone() };
             self.format_disk(id.0, &cluster, wiped).map_err(VerbError::Format)?;
         }
@@ -200,26 +198,26 @@ impl World {
         Ok(())
     }
 
-    /// How the next incarnation of a process is made.
+    /// Sets the factory for the next incarnation of a process.
     pub fn set_make(&mut self, id: ProcId, make: Make) {
         self.procs[id.0 as usize].spec.make = make;
     }
 
-    /// Bytes for a process's standard input.
+    /// Writes to a process's standard input.
     pub fn stdin(&mut self, id: ProcId, bytes: Bytes) -> Result<(), VerbError> {
         self.must_run(id)?;
         self.deliver_to_started(id, Item::Stdin { bytes });
         Ok(())
     }
 
-    /// A process's standard input is at its end.
+    /// Closes a process's standard input.
     pub fn close_stdin(&mut self, id: ProcId) -> Result<(), VerbError> {
         self.must_run(id)?;
         self.deliver_to_started(id, Item::StdinClosed);
         Ok(())
     }
 
-    /// What comes before the process runs waits for it.
+    /// Delivers an input, or queues it if the process is still starting.
     fn deliver_to_started(&mut self, id: ProcId, item: Item) {
         let proc = &mut self.procs[id.0 as usize];
         if proc.state == ProcState::Starting {
@@ -229,7 +227,7 @@ impl World {
         }
     }
 
-    /// Each ordered pair of hosts between two sets.
+    /// Returns the ordered pairs of distinct hosts between two sets.
     fn pairs(a: &[u32], b: &[u32], direction: Direction) -> Vec<(u32, u32)> {
         let mut pairs = Vec::new();
         for &x in a {
@@ -260,7 +258,8 @@ impl World {
         self.happens(None, What::Link(text));
     }
 
-    /// Nothing is delivered from now on; nothing is reset, unless `reset` says so.
+    /// Partitions the network between two sets of hosts. Existing connections are reset only if `reset` is
+    /// set.
     pub fn cut(&mut self, a: &[u32], b: &[u32], direction: Direction, reset: bool) {
         self.link_happens(if reset { "cut with reset" } else { "cut" }, a, b, direction);
         for (from, to) in Self::pairs(a, b, direction) {
@@ -271,7 +270,7 @@ impl World {
         }
     }
 
-    /// Connections are accepted, but their data is not delivered.
+    /// Jams the links between two sets of hosts: connections are accepted, but their data is not delivered.
     pub fn jam(&mut self, a: &[u32], b: &[u32], direction: Direction) {
         self.link_happens("jam", a, b, direction);
         for (from, to) in Self::pairs(a, b, direction) {
@@ -279,16 +278,16 @@ impl World {
         }
     }
 
-    /// Breaks all connections between two sets of hosts at once; new ones can be made.
+    /// The `reset` verb: resets all connections between two sets of hosts. New connections still succeed.
     pub fn break_connections(&mut self, a: &[u32], b: &[u32]) {
         self.link_happens("reset", a, b, Direction::Both);
         self.reset_connections(a, b);
     }
 
-    /// Breaks all connections between two sets of hosts at once.
+    /// Resets all connections between two sets of hosts, without recording a verb.
     pub fn reset_connections(&mut self, a: &[u32], b: &[u32]) {
         let mut heard = Vec::new();
-        // Each pair once: the two sets may have hosts in common.
+        // Handle each pair only once, since the two sets may overlap.
         let mut connected = self.net.connected();
         for (x, y) in Self::pairs(a, b, Direction::Forth) {
             if connected.remove(&(x.min(y), x.max(y))) {
@@ -301,7 +300,7 @@ impl World {
             let item = match arrival {
                 Arrival::Closed { conn, why } => Item::Closed { conn, why },
                 Arrival::ConnectFailed { conn, why } => Item::ConnectFailed { conn, why },
-                other => unreachable!("a reset does not bring {other:?}"),
+                other => unreachable!("a reset cannot produce {other:?}"),
             };
             let proc = &self.procs[p as usize];
             if proc.incarnation == incarnation && proc.lives() {
@@ -338,7 +337,8 @@ impl World {
         self.happens(None, What::Link("heal: everything".into()));
     }
 
-    /// From now on hosts can, or cannot, find others by their names. Connections that stand do not mind.
+    /// Sets whether the hosts `at` can resolve the names of the hosts `of`. Established connections are not
+    /// affected.
     pub fn set_resolved(&mut self, at: &[u32], of: &[u32], resolved: bool) {
         let verb = if resolved { "names are found" } else { "names are not found" };
         self.link_happens(verb, at, of, Direction::Forth);
@@ -347,7 +347,7 @@ impl World {
         }
     }
 
-    /// Changes links from now on; `None` gives them their starting behaviour back.
+    /// Changes the behaviour of links; `None` restores the initial one.
     pub fn set_link(&mut self, a: &[u32], b: &[u32], direction: Direction, spec: Option<LinkSpec>) {
         self.link_happens(&format!("link {spec:?}"), a, b, direction);
         for (from, to) in Self::pairs(a, b, direction) {
@@ -355,7 +355,7 @@ impl World {
         }
     }
 
-    /// Something is wrong with a disk, from now on or from when the fault says.
+    /// Adds a disk fault, which starts now or after its delay.
     pub fn disk_fault(&mut self, host: u32, fault: DiskFault) {
         let text = format!("{}: {fault}", self.hosts[host as usize].name);
         self.verb(host, &text);
@@ -364,7 +364,7 @@ impl World {
         self.flip_now(host, id);
     }
 
-    /// A fault that was to come later begins.
+    /// Starts a delayed disk fault.
     pub(super) fn fault_begins(&mut self, host: u32, id: u32) {
         let Some(fault) = self.hosts[host as usize].disk.fault_begins(id) else { return };
         self.verb(host, &format!("{fault}"));
@@ -374,7 +374,7 @@ impl World {
         self.flip_now(host, id);
     }
 
-    /// A fault that has begun and is over at once: bits flip, at places that the seed draws.
+    /// If the fault is a bit flip that has started, flips its bits at random positions and removes it.
     fn flip_now(&mut self, host: u32, id: u32) {
         let Some(fault) = self.hosts[host as usize].disk.begun(id) else { return };
         let FaultKind::BitFlip(bits, rot) = fault.kind else { return };
@@ -384,7 +384,7 @@ impl World {
             match drawn {
                 Some((path, offset, bit)) => self
                     .flip_bit(host, &path, offset, bit, rot)
-                    .expect("the place that was drawn lies within a file"),
+                    .expect("the drawn position is within a file"),
                 None => self.happens(
                     self.disk_owner(host),
                     What::Disk("no bit flips: there is not a byte there".to_owned()),
@@ -393,12 +393,12 @@ impl World {
         }
     }
 
-    /// The process that uses a host's disk.
+    /// Returns the process that uses a host's disk.
     fn disk_owner(&self, host: u32) -> Option<ProcId> {
         self.procs().find(|p| self.host_of(*p) == host && self.procs[p.0 as usize].owns_disk())
     }
 
-    /// A disk is healthy again; with paths, what lies on these only.
+    /// Ends the faults of a disk: all of them, or only those confined to the paths `under`.
     pub fn heal_disk(&mut self, host: u32, under: &[String]) {
         self.verb(host, "heal disk");
         self.hosts[host as usize].disk.end_faults(under);
@@ -406,8 +406,8 @@ impl World {
         self.happens(None, What::Disk(format!("{}: healthy", self.hosts[host as usize].name)));
     }
 
-    /// A process is busy at once for all that one input did to its disk. Where the disk stalls no more, what is left of
-    /// that goes as fast as ever.
+    /// Cancels the remaining stall time once a disk is no longer slow. This is needed because a process is
+    /// charged up front for all disk operations of one input.
     fn end_stalls(&mut self, host: u32) {
         let slow = |fault: &DiskFault| matches!(fault.kind, FaultKind::Slow(_));
         if self.hosts[host as usize].disk.faults().any(slow) {
@@ -440,20 +440,20 @@ impl World {
         Ok(())
     }
 
-    /// Keeps what a host's disk holds now under a name.
+    /// Saves the current content of a host's disk under `name`.
     pub fn snapshot(&mut self, host: u32, name: &str) {
         self.verb(host, &format!("snapshot {name}"));
         let image = self.hosts[host as usize].disk.image(&self.chunks);
         self.snapshots.insert(name.to_owned(), std::sync::Arc::new(image));
     }
 
-    /// Whether a snapshot of that name was taken.
+    /// Returns true if there is a snapshot called `name`.
     pub fn has_snapshot(&self, name: &str) -> bool {
         self.snapshots.contains_key(name)
     }
 
-    /// A healthy disk with what a snapshot holds, for a process that is down. Nothing in it is changed: whose disk it
-    /// was is for the node to find out.
+    /// Gives a process that is down a healthy disk with a snapshot's content. The content is not adapted: the
+    /// node itself must detect a disk that belonged to another node.
     pub fn restore(&mut self, id: ProcId, snapshot: &str) -> Result<(), VerbError> {
         if self.procs[id.0 as usize].lives() {
             return Err(VerbError::NotDown(self.name(id).to_string()));
@@ -467,7 +467,7 @@ impl World {
         Ok(())
     }
 
-    /// Writes a whole file, durably, making its directories: for formatting a disk.
+    /// Durably writes a whole file and creates its directories. Used to format a disk.
     pub fn put_file(&mut self, host: u32, path: &str, content: Bytes) -> Result<(), VerbError> {
         self.digest.bytes(
             ItemKind::DiskReplace,
@@ -489,7 +489,7 @@ impl World {
         self.happens(None, What::Clock(text));
     }
 
-    /// Lets a host's wall clock run too fast or slow.
+    /// Makes a host's wall clock run fast or slow.
     pub fn drift_clock(&mut self, host: u32, ppm: i64) {
         let text = format!("{}: the wall clock drifts by {ppm} ppm", self.hosts[host as usize].name);
         self.verb(host, &text);
@@ -497,7 +497,7 @@ impl World {
         self.happens(None, What::Clock(text));
     }
 
-    /// Puts a host's wall clock right.
+    /// Resets a host's wall clock to the true time.
     pub fn heal_clock(&mut self, host: u32) {
         let text = format!("{}: the wall clock is put right", self.hosts[host as usize].name);
         self.verb(host, &text);
@@ -505,9 +505,9 @@ impl World {
         self.happens(None, What::Clock(text));
     }
 
-    /// Lets virtual time stand at `at`, when nothing happens before it.
+    /// Advances virtual time to `at`. No event may be due by then.
     pub(super) fn idle_until(&mut self, at: SimTime) {
-        assert!(self.next_at().is_none_or(|next| next > at), "nothing is passed over");
+        assert!(self.next_at().is_none_or(|next| next > at), "idle_until must not skip a scheduled event");
         self.move_to(at);
     }
 }

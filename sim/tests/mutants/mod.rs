@@ -1,8 +1,9 @@
-//! Every mutant of the catalogue is caught by the checker that is named for it, and without a mutant there is silence.
+//! Every mutant of the catalogue is caught by its designated checker, and no checker fires without a mutant.
 //!
-//! Each is caught here in one run that blind exploration has found (`sim/src/mutants/catalogue.rs`), so that the test is
-//! quick. The exploration itself, from seed 1 on and at most a minute for each, is the example `mutants`:
-//! `cargo run --release -p highwater-sim --example mutants -- --budget 60`.
+//! To keep the test fast, each mutant uses one run that undirected exploration has found
+//! (`sim/src/mutants/catalogue.rs`). The example `mutants` performs the exploration itself, starting at seed
+//! 1 and for at most a minute per mutant: `cargo run --release -p highwater-sim --example mutants -- --budget
+//! 60`.
 #![cfg(feature = "mutants")]
 
 mod unrelated;
@@ -18,7 +19,7 @@ use sim::scenario::Scenario;
 use unrelated::ProvingRun;
 use wire::sorted::{SortedMap, SortedSet};
 
-/// Does things on all cores; what they say, in order.
+/// Maps `work` over `items` on all cores, and returns the results in order.
 fn all<T: Send + Sync, R: Send>(things: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
     let next = Mutex::new(0);
     let done = Mutex::new(SortedMap::new());
@@ -59,9 +60,10 @@ fn mutants_are_each_caught_by_the_checker_named_for_it() {
     assert!(missed.is_empty(), "not caught:\n{}", missed.join("\n"));
 }
 
-/// The number of draws of unrelated faults for each mutant.
+/// Number of draws of unrelated faults for each mutant.
 const DRAWS: u64 = 20;
-/// A draw changes the timing, so a mutant that needs a race shows in few of them. No mutant gets more draws than this.
+/// Maximum number of draws for a mutant. A draw changes the timing, so a mutant that needs a race shows in
+/// few of them.
 const MOST_DRAWS: u64 = 3_000;
 
 /// Runs a mutant's scenario with unrelated faults. Returns whether the bug showed, or how it was exempted.
@@ -112,7 +114,7 @@ fn unrelated_faults_and_clients_exempt_no_mutant() {
 fn mutants_off_there_is_silence() {
     let scenarios: SortedMap<&str, Scenario> =
         hunt::SCENARIOS.iter().map(|name| (*name, hunt::scenario(name, None))).collect();
-    // The very runs in which mutants are caught.
+    // Use the same runs in which the mutants are caught.
     let runs: SortedSet<(&str, u64)> = CATALOGUE.iter().map(|entry| entry.run).collect();
     let runs: Vec<(&str, u64)> = runs.into_iter().collect();
     let loud: Vec<String> = all(&runs, |(name, seed)| {

@@ -16,11 +16,11 @@ use sim::runner::{self, RunOptions, chaos};
 use sim::scenario::{self, Scenario};
 use sim::world::World;
 
-/// The topic that lives on the extra brokers. Its losses are real, and allowed.
+/// The topic on the extra brokers. Its losses are real, and allowed.
 pub const SIDE_TOPIC: &str = "side";
 
-/// The run that proves a mutant, with its faults and its replica assignment written out. So the extra brokers get no
-/// replica, and a draw changes little but the timing.
+/// The run that proves a mutant, with its faults and its replica assignment made explicit. The extra brokers
+/// therefore get no replicas, and a draw changes little except the timing.
 pub struct ProvingRun {
     pub seed: u64,
     path: PathBuf,

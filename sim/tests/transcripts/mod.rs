@@ -1,11 +1,12 @@
-//! Sessions with Apache Kafka 4.3.1, as its own tools printed them, played again as `command` steps: every line of
-//! output and every exit status is compared.
+//! Replays sessions that were recorded with Apache Kafka 4.3.1's own tools as `command` steps, and compares
+//! every line of output and every exit status.
 //!
-//! `transcripts/session-N.txt` has the commands with what Kafka printed (`⇥` a TAB, `2> ` standard error, `exit N`, `…`
-//! anything; log4j's times and stack frames were left out when it was written down), and between them what else
-//! happens: `%` the head of the scenario, `!` a step, `=` the command line as it is run here, `<` a line of standard
-//! input, `@` a file. What is by chance or by the clock is masked by the rules of `transcripts/rules.rs`; what differs
-//! nevertheless is listed in `transcripts/different.txt` with the reason, and nothing else may.
+//! `transcripts/session-N.txt` contains the commands and Kafka's output: `⇥` is a TAB, `2> ` marks standard
+//! error, `exit N` is the exit status, and `…` matches anything. log4j's timestamps and stack frames were not
+//! recorded. Other lines describe the context: `%` the header of the scenario, `!` a step, `=` the command
+//! line to run here, `<` a line of standard input, and `@` a file. The rules in `transcripts/rules.rs` mask
+//! random and time-dependent output. Any remaining difference must be listed, with its reason, in
+//! `transcripts/different.txt`.
 //!
 //! `TRANSCRIPTS=1` prints every difference.
 
@@ -21,9 +22,9 @@ use sim::scenario::{self, Verb};
 /// A command of a session.
 #[derive(Debug, Default)]
 struct Command {
-    /// As it stands in the transcript.
+    /// The command line as written in the transcript.
     line: String,
-    /// As it is run here.
+    /// The command line to run here.
     run: String,
     stdin: Vec<String>,
     files: BTreeMap<String, String>,
@@ -72,7 +73,7 @@ fn session(name: &str) -> Session {
     Session { head: serde_json::from_str(&head).expect("the head of the session"), items }
 }
 
-/// The servers have other names here.
+/// Translates the transcript's server names to those of the simulated cluster.
 fn here(line: &str) -> String {
     let all = "broker-1:9092,broker-2:9092,broker-3:9092";
     let line = line.replace("--bootstrap-server B", &format!("--bootstrap-server {all}"));
@@ -110,7 +111,7 @@ impl Command {
         step
     }
 
-    /// What was printed differently, as text for people.
+    /// Describes how the actual output differs from the transcript, if it does.
     fn differs(&self, stdout: &str, stderr: &str, exit: Option<i32>) -> Option<String> {
         let ours = |text: &str| text.lines().map(str::to_owned).collect::<Vec<_>>();
         let told: Vec<String> = [
@@ -125,9 +126,9 @@ impl Command {
     }
 }
 
-/// Plays a session; what differs, by the number of the command, and how many commands there are.
+/// Replays a session. Returns the differences by command number, and the number of commands.
 ///
-/// A command that exits otherwise ends a run, so its status is taken over and the session is played again.
+/// An unexpected exit status ends a run, so the actual status is adopted and the session is replayed.
 fn play(name: &str) -> (BTreeMap<usize, String>, usize) {
     let session = session(name);
     let mut sheet = session.head.clone();
@@ -172,7 +173,7 @@ fn play(name: &str) -> (BTreeMap<usize, String>, usize) {
     (different, number)
 }
 
-/// By session, the commands that may differ, with the reason.
+/// Returns the commands of each session that may differ, with the reason.
 fn known() -> BTreeMap<String, BTreeMap<usize, String>> {
     let mut known: BTreeMap<String, BTreeMap<usize, String>> = BTreeMap::new();
     for line in text_of("different.txt").lines().filter(|line| !line.starts_with('#') && !line.is_empty()) {
@@ -186,7 +187,7 @@ fn known() -> BTreeMap<String, BTreeMap<usize, String>> {
     known
 }
 
-/// How many commands are equal, of how many.
+/// Returns the number of matching commands and the total number.
 fn check(name: &str) -> (usize, usize) {
     let (different, commands) = play(name);
     let equal = commands - different.len();

@@ -1,21 +1,23 @@
-//! What is masked before two outputs are compared, and how lines are compared.
+//! Rules for masking and comparing the output of tools.
 
 use regex::Regex;
 
-/// Masks: what is by chance, by the clock, or by the names of hosts. The last column: whether the widths may differ.
+/// Masks for output that is random, time-dependent or host-specific. The last column is true if column widths
+/// may differ.
 const MASKS: &[(&str, &str, bool)] = &[
-    // Groups that a console consumer makes for itself.
+    // Groups that a console consumer creates for itself.
     (r"console-consumer-\d{1,5}\b", "<group>", true),
-    // Ids of topics, directories and members; members of the classic protocol have a UUID of another form.
+    // Ids of topics, directories and members. Members of the classic protocol have a UUID in a different
+    // format.
     (r"\b[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}\b", "<uuid>", true),
     (r"(^|[\s\x22:])[A-Za-z0-9_-]{22}($|[\s\x22])", "$1<id>$2", false),
-    // The clock.
+    // Timestamps.
     (r"\b1[0-9]{12}\b", "<ms>", false),
     (r"\[?\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3}\]? ", "", false),
     (r"\b\d+ ms ago *", "<ago>", true),
-    // A batch's age is told when its time is over, to the millisecond.
+    // The age of an expired batch is reported to the millisecond.
     (r":\d{4} ms has passed", ":<n> ms has passed", false),
-    // Which broker coordinates a group, or is asked first.
+    // The broker that coordinates a group, or that is contacted first.
     (r"(localhost:1909\d|broker-\d:9092) +\(\d\)", "<coordinator>", true),
     (r"due to node \d being", "due to node <n> being", false),
     // Hosts and directories.
@@ -29,15 +31,15 @@ const MASKS: &[(&str, &str, bool)] = &[
     (r"\bEpoch: \d+", "Epoch: <n>", true),
 ];
 
-/// Tells how two outputs differ, if they do.
+/// Describes how two outputs differ, if they do.
 pub fn compare(command: &str, what: &str, expected: &[String], ours: &[String]) -> Option<String> {
     let (mut theirs, mut ours) = (trimmed(expected), trimmed(ours));
-    // Warnings, stack frames and empty lines of standard error were not written down.
+    // Warnings, stack frames and empty lines on standard error were not recorded.
     theirs.retain(|line| !line.trim_start().starts_with("... "));
     if what == "stderr" {
         ours.retain(|line| !line.is_empty() && !line.contains("] WARN "));
     }
-    // The option table is not written down.
+    // The option table was not recorded.
     if theirs.last().is_some_and(|line| line == "(then the option table)") {
         theirs.pop();
         ours.truncate(theirs.len());
@@ -50,7 +52,7 @@ pub fn compare(command: &str, what: &str, expected: &[String], ours: &[String]) 
             for (mask, with, widths) in &masks {
                 if mask.is_match(line) {
                     loose |= widths;
-                    // Twice, since neighbours share a delimiter.
+                    // Twice, since adjacent matches share a delimiter.
                     *line = mask.replace_all(line, *with).into_owned();
                     *line = mask.replace_all(line, *with).into_owned();
                 }
@@ -60,7 +62,7 @@ pub fn compare(command: &str, what: &str, expected: &[String], ours: &[String]) 
     }
     for lines in [&mut theirs, &mut ours] {
         lines.retain(|line| !left_out(command, line));
-        // Of what is repeated, one line was written down.
+        // Repeated lines were recorded only once.
         lines.dedup();
     }
     if loose {
@@ -98,7 +100,7 @@ fn trimmed(lines: &[String]) -> Vec<String> {
     lines[..end].to_vec()
 }
 
-/// `…` stands for anything.
+/// Compares two lines, where `…` in Kafka's matches anything.
 fn same(kafka: &str, ours: &str) -> bool {
     match kafka.split_once('…') {
         None => kafka == ours,
@@ -108,7 +110,7 @@ fn same(kafka: &str, ours: &str) -> bool {
     }
 }
 
-/// What comes in the order in which brokers answer.
+/// Returns true if a command's output order depends on the order in which the brokers respond.
 fn unordered(command: &str) -> bool {
     let list = command.contains(" --list");
     list && (command.starts_with("kafka-consumer-groups") || command.starts_with("kafka-groups"))
@@ -116,22 +118,23 @@ fn unordered(command: &str) -> bool {
         || command.starts_with("kafka-broker-api-versions")
 }
 
-/// Where the many partitions of `__consumer_offsets` lie is by chance, and most of their rows were not written down.
+/// The placement of the many partitions of `__consumer_offsets` is random, and most of their rows were not
+/// recorded.
 fn left_out(command: &str, line: &str) -> bool {
     command.starts_with("kafka-topics") && line.starts_with("\tTopic: __consumer_offsets\t")
         || command.starts_with("kafka-leader-election") && line.contains("partition: __consumer_offsets-")
 }
 
-/// What only some tools print by chance.
+/// Masks the nondeterministic output of particular tools.
 fn special(command: &str, line: &str) -> String {
     let tool = command.split(' ').next().unwrap_or_default();
     let replace = |pattern: &str, with: &str| {
         Regex::new(pattern).expect("a pattern").replace_all(line, with).into_owned()
     };
     match tool {
-        // Where the controller puts replicas is by chance, how leader and ISR relate to them is not.
+        // Replica placement is random, but the relation of the leader and the ISR to the replicas is not.
         "kafka-topics" if line.starts_with('\t') => lettered(line),
-        // The log of the metadata quorum is as long as the session took; any controller may lead.
+        // The length of the metadata log depends on the session's duration, and any controller may lead.
         "kafka-metadata-quorum" if line.starts_with("NodeId") => {
             line.split('\t').map(str::trim).collect::<Vec<_>>().join("\t")
         }
@@ -141,19 +144,19 @@ fn special(command: &str, line: &str) -> String {
             format!("{} fields, {kind}", fields.len())
         }
         "kafka-metadata-quorum" => {
-            // Right after an election not all observers have been heard of.
+            // Right after an election, the leader does not know all observers yet.
             let line = replace(r#"(\{"id": \d+, "directoryId": "<id>"\}(, )?)+"#, "<observers>");
             Regex::new(r"LeaderEpoch: +\d+")
                 .expect("a pattern")
                 .replace_all(&line, "LeaderEpoch: <n>")
                 .into_owned()
         }
-        // Messages keep coming.
+        // Messages are still being produced.
         "kafka-consumer-groups" if line.starts_with("vg ") => {
             Regex::new(r" (\d+|-)( |$)").expect("a pattern").replace_all(line, " <n>$2").into_owned()
         }
         "kafka-leader-election" => {
-            // One line names all that were elected.
+            // One line lists all partitions whose leader was elected.
             let named = line.starts_with("Successfully") || line.starts_with("Valid");
             let line = if named { replace(r"__consumer_offsets-\d+(, )?", "") } else { line.to_owned() };
             Regex::new(r"^\d+ replica|: \d+ replica")
@@ -161,23 +164,23 @@ fn special(command: &str, line: &str) -> String {
                 .replace(&line, "<n> replica")
                 .into_owned()
         }
-        // The client's words are told as they were given.
+        // The tool echoes its arguments as they were given.
         "kafka-configs" if line.starts_with("Error while executing config command") => {
             replace(r"--bootstrap-server \S+", "--bootstrap-server B")
         }
-        // How much was written depends on how long the session took.
+        // The amount written depends on the session's duration.
         "kafka-transactions" if line.contains('\t') => {
             let line = replace(r" +\t", "\t");
             Regex::new(r"(^|\t)-?\d+").expect("a pattern").replace_all(&line, "$1<n>").into_owned()
         }
-        // How long things take. That they come to some time, some rate and some count is compared.
+        // Timings vary. Only the presence of a time, a rate and a count is compared.
         "kafka-producer-perf-test" | "kafka-e2e-latency" => replace(r"\d+(\.\d+)?", "<n>"),
         "kafka-consumer-perf-test" => {
             let line = replace(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d:\d{3}", "<time>");
             Regex::new(r", \d+(\.\d+)?").expect("a pattern").replace_all(&line, ", <n>").into_owned()
         }
         "kafka-log-dirs" => replace(r#""size":\d+"#, r#""size":<n>"#),
-        // Proposals begin at any broker.
+        // A proposed assignment can start at any broker.
         "kafka-reassign-partitions" if command.contains("--generate") => {
             replace(r#""replicas":\[\d+,\d+\]"#, r#""replicas":[<ids>]"#)
         }
@@ -185,7 +188,7 @@ fn special(command: &str, line: &str) -> String {
     }
 }
 
-/// Names the brokers of a partition's row by their place among its replicas.
+/// Replaces the broker ids in a partition's row with letters for their positions among the replicas.
 fn lettered(line: &str) -> String {
     let Some((_, rest)) = line.split_once("Replicas: ") else { return line.to_owned() };
     let replicas: Vec<&str> = rest.split('\t').next().unwrap_or_default().split(',').collect();

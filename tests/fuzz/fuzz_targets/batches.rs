@@ -1,4 +1,4 @@
-//! Any record batches: walking them never panics, ends, and stays within the bound of decompression.
+//! Fuzzes record batches: iteration never panics, terminates, and stays within the decompression limit.
 #![no_main]
 
 use bytes::Bytes;

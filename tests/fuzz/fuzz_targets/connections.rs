@@ -1,4 +1,5 @@
-//! Anything that comes over a real socket, in any pieces: the nodes go on, and an honest client is answered.
+//! Fuzzes real sockets with arbitrary bytes in arbitrary chunks: the nodes keep running and still respond to
+//! a valid request.
 #![no_main]
 
 use std::io::{ErrorKind, Read, Write};
@@ -19,43 +20,43 @@ static CLUSTER: LazyLock<Cluster> = LazyLock::new(|| {
     let (brokers, controllers) = (Some(1), Some(1));
     let spec =
         ClusterSpec { brokers, controllers, dir: None, port: 0, settings, observer: None, measured: true };
-    let cluster = Cluster::up(spec).expect("it starts");
-    cluster.wait_ready().expect("it serves");
+    let cluster = Cluster::up(spec).expect("the cluster starts");
+    cluster.wait_ready().expect("the cluster becomes ready");
     cluster
 });
 
 fn connect(node: usize) -> TcpStream {
-    let stream = TcpStream::connect((Ipv4Addr::LOCALHOST, CLUSTER.status()[node].port)).expect("it listens");
-    // Ends by a reset, so that ports are free again at once.
-    SockRef::from(&stream).set_linger(Some(Duration::ZERO)).expect("a socket can be told so");
-    stream.set_read_timeout(Some(Duration::from_secs(20))).expect("a socket can be told so");
+    let stream = TcpStream::connect((Ipv4Addr::LOCALHOST, CLUSTER.status()[node].port)).expect("the node is listening");
+    // Close with a reset, so that the port is free again immediately.
+    SockRef::from(&stream).set_linger(Some(Duration::ZERO)).expect("the socket option can be set");
+    stream.set_read_timeout(Some(Duration::from_secs(20))).expect("the socket option can be set");
     stream
 }
 
-/// Who sends an honest request gets an answer.
+/// Checks that a valid request gets a response.
 fn ask(node: usize) {
     let request = ApiVersionsRequest {
         client_software_name: "fuzz".into(),
         client_software_version: "1".into(),
         ..Default::default()
     };
-    let frame = encode_request(3, 7, None, &request).expect("it is honest").to_bytes();
+    let frame = encode_request(3, 7, None, &request).expect("the request is valid").to_bytes();
     let mut stream = connect(node);
-    stream.write_all(&frame).expect("it takes requests");
+    stream.write_all(&frame).expect("the node accepts the request");
     let mut head = [0; 8];
-    stream.read_exact(&mut head).expect("it answers");
+    stream.read_exact(&mut head).expect("the node responds");
     assert_eq!(head[4..], [0, 0, 0, 7]);
 }
 
 fuzz_target!(init: {
-    // As the runtime of a Rust program does. This one begins in C.
-    // SAFETY: no other thread runs yet.
+    // Ignore SIGPIPE as Rust's runtime does; this program's `main` is in C.
+    // SAFETY: no other thread is running yet.
     unsafe { libc::signal(libc::SIGPIPE, libc::SIG_IGN) };
 }, |data: &[u8]| {
     let Some((&first, mut rest)) = data.split_first() else { return };
     let node = usize::from(first & 1);
     let mut stream = connect(node);
-    // A byte says how long the next piece is, and whether to look for an answer after it.
+    // One byte gives the length of the next chunk and whether to check for a response after it.
     while let Some((&how, later)) = rest.split_first() {
         let (piece, later) = later.split_at(usize::from(how >> 1).min(later.len()));
         rest = later;
@@ -64,9 +65,9 @@ fuzz_target!(init: {
             break;
         }
         if how & 1 == 1 {
-            stream.set_nonblocking(true).expect("a socket can be told so");
+            stream.set_nonblocking(true).expect("the socket option can be set");
             let end = matches!(stream.read(&mut [0; 256]), Err(error) if error.kind() != ErrorKind::WouldBlock);
-            stream.set_nonblocking(false).expect("a socket can be told so");
+            stream.set_nonblocking(false).expect("the socket option can be set");
             if end {
                 break;
             }

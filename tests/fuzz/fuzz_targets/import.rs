@@ -1,4 +1,4 @@
-//! Any compose and properties files: a scenario that loads, or what is wrong with them.
+//! Fuzzes the import of compose and properties files: the result is a scenario that loads, or an error.
 #![no_main]
 
 use std::path::Path;
@@ -6,8 +6,8 @@ use std::path::Path;
 use import::{Source, import, referred};
 use libfuzzer_sys::fuzz_target;
 
-/// What a file holds is seen from its first line, unless its name ends in `.env`. So each file of `crates/import/tests/files`
-/// is an input as it is.
+/// A file's format is detected from its first line unless its name ends in `.env`, so every file in
+/// `crates/import/tests/files` is a valid input as is.
 const NAMES: [&str; 3] = ["first", "second", "values.env"];
 
 fuzz_target!(|data: &[u8]| {
@@ -18,7 +18,7 @@ fuzz_target!(|data: &[u8]| {
     match import(&sources, &sources) {
         Ok(imported) => {
             let loaded = sim::scenario::parse(Path::new("imported.json"), imported.scenario);
-            loaded.expect("what was imported loads");
+            loaded.expect("an imported scenario loads");
         }
         Err(why) => assert!(!why.to_string().is_empty()),
     }

@@ -1,5 +1,5 @@
-//! Any request or response: decoding never panics, what is decoded can be encoded, and what is encoded comes back as
-//! the same bytes.
+//! Fuzzes requests and responses: decoding never panics, a decoded message can be encoded, and an encoded
+//! message round-trips to the same bytes.
 #![no_main]
 
 use bytes::Bytes;
@@ -13,7 +13,7 @@ fuzz_target!(|data: &[u8]| {
     let info = &APIS[(*which as usize >> 1) % APIS.len()];
     let span = info.versions.max - info.versions.min + 1;
     let version = info.versions.min + *version as i16 % span;
-    // In two pieces, so that values lie across their border.
+    // Split the input in two, so that values span the chunk boundary.
     let (head, tail) = body.split_at((*cut as usize).min(body.len()));
     let mut frame = Rope::from(Bytes::copy_from_slice(head));
     frame.push(Bytes::copy_from_slice(tail));
@@ -22,7 +22,7 @@ fuzz_target!(|data: &[u8]| {
     assert_eq!(once, twice);
 });
 
-/// Decodes and encodes; none if it cannot be decoded. Bytes may be left after it.
+/// Decodes and re-encodes a message. Returns `None` if it cannot be decoded. Trailing bytes are allowed.
 fn recode(request: bool, key: ApiKey, version: i16, frame: &Rope) -> Option<Rope> {
     let mut r = Reader::new(frame);
     let mut w = Writer::new();

@@ -1,4 +1,5 @@
-//! Any record of the metadata log or of a coordinator: decoding never panics, and what is decoded can be encoded.
+//! Fuzzes records of the metadata log and the coordinators: decoding never panics, and a decoded record can
+//! be encoded.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
@@ -11,10 +12,10 @@ fuzz_target!(|data: &[u8]| {
         0 => {
             if let Ok((record, version)) = MetadataRecord::decode_versioned(body) {
                 let value = record.encode_value_at(version).expect("what was decoded can be encoded");
-                // The bytes are compared, not the records: a quota that is not a number is not equal to itself.
+                // Compare bytes and not records, since a quota of NaN is not equal to itself.
                 let (again, same) =
                     MetadataRecord::decode_versioned(&value).expect("what was encoded can be decoded");
-                assert_eq!((again.encode_value_at(version).expect("as before"), same), (value, version));
+                assert_eq!((again.encode_value_at(version).expect("the record was encoded above"), same), (value, version));
             }
         }
         1 => {

@@ -1,4 +1,5 @@
-//! Any requests, to the listener of brokers or that of controllers: the node goes on, and still answers others.
+//! Fuzzes requests to the broker and controller listeners: the node keeps running and still responds to other
+//! clients.
 #![no_main]
 
 use std::cell::OnceCell;
@@ -14,28 +15,28 @@ use wire::{ApiKey, Rope};
 
 thread_local!(static READY: OnceCell<Alone> = const { OnceCell::new() });
 
-/// A node with a topic.
+/// Returns a running node with one topic.
 fn ready() -> Alone {
     let mut alone = Alone::start();
     let topic =
         CreatableTopic { name: "t".into(), num_partitions: 2, replication_factor: 1, ..Default::default() };
     let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 1000, ..Default::default() };
     let conn = alone.connect(Listener::Broker);
-    let frame = encode_request(7, 1, None, &request).expect("it is honest");
+    let frame = encode_request(7, 1, None, &request).expect("the request is valid");
     alone.hear(conn, frame.slice(4, frame.len() - 4));
     alone.run(Nanos::from_millis(1_000));
     assert!(alone.answer.is_some());
     alone
 }
 
-/// The next request: two bytes say which, two how long it is.
+/// Takes the next request from the input: two bytes select the API and version, and two give the length.
 fn request<'a>(data: &'a [u8], apis: &[ApiKey]) -> Option<(Rope, &'a [u8])> {
     let ([which, version, long, longer], rest) = data.split_first_chunk::<4>()?;
     let key = apis[usize::from(*which) % apis.len()];
     let versions = key.info().stable()?;
     let version = versions.min + i16::from(*version) % (versions.max - versions.min + 1);
     let (body, rest) = rest.split_at(usize::from(u16::from_le_bytes([*long, *longer])).min(rest.len()));
-    // The correlation id is 7, the client's id `x`.
+    // The correlation ID is 7 and the client ID is `x`.
     let mut frame =
         [&(key as i16).to_be_bytes()[..], &version.to_be_bytes(), &[0, 0, 0, 7, 0, 1, b'x']].concat();
     if key.is_flexible(version) {
@@ -51,7 +52,7 @@ fuzz_target!(|data: &[u8]| {
     let mut alone = READY.with(|cell| cell.get_or_init(ready).clone());
     while let Some((frame, later)) = request(rest, broker_core::api::incoming::apis(listener)) {
         rest = later;
-        // A connection has one request at a time.
+        // A connection handles one request at a time.
         let conn = alone.connect(listener);
         alone.hear(conn, frame);
         alone.run(Nanos::from_millis(20));
@@ -62,7 +63,7 @@ fuzz_target!(|data: &[u8]| {
         endpoint_type: if listener == Listener::Broker { 1 } else { 2 },
         ..Default::default()
     };
-    let frame = encode_request(2, 1, None, &asked).expect("it is honest");
+    let frame = encode_request(2, 1, None, &asked).expect("the request is valid");
     let conn = alone.connect(listener);
     alone.hear(conn, frame.slice(4, frame.len() - 4));
     alone.run(Nanos::from_millis(10));

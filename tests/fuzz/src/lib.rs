@@ -1,5 +1,5 @@
-//! A cluster of one node on a disk in memory, and strangers who connect to it. What happens is a function of what they
-//! send.
+//! A single-node cluster on an in-memory disk, with untrusted clients. Its behaviour depends only on what
+//! they send.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -13,10 +13,10 @@ use codecs::StdCodecs;
 use wire::Rope;
 use wire::drive::{ConnError, ConnId, Nanos, Now};
 
-/// So many inputs in one moment are a livelock.
+/// More inputs than this at one instant indicate a livelock.
 const MOST: u32 = 10_000;
 
-/// The node, and all that is on its way to it.
+/// The node and its pending inputs.
 #[derive(Clone)]
 pub struct Alone {
     node: Node,
@@ -27,12 +27,12 @@ pub struct Alone {
     /// The node's connections to itself.
     other_end: SortedMap<ConnId, ConnId>,
     strangers: SortedSet<ConnId>,
-    /// The last frame that a stranger was sent.
+    /// The last frame sent to a client.
     pub answer: Option<Rope>,
 }
 
 impl Alone {
-    /// One that serves.
+    /// Starts a node and runs it until it is ready.
     pub fn start() -> Alone {
         let settings = [
             ("process.roles", "broker,controller"),
@@ -47,13 +47,13 @@ impl Alone {
             ("transaction.state.log.num.partitions", "1"),
         ];
         let config = NodeConfig::parse(&settings.map(|(k, v)| (k.to_string(), v.to_string())).into());
-        let config = config.expect("the settings are right");
+        let config = config.expect("the settings are valid");
         let cluster = NewCluster { id: "4L6g3nShT-eMCtK--X86sw".into(), voters: None };
         let (now, mut disk) = (Now::default(), MemDisk::new());
         Node::format(&config, &cluster, [1; 32], now, &StdCodecs, &mut disk).expect("the disk is new");
         disk.take_synced();
         let node =
-            Node::open(config, [2; 32], now, Arc::new(StdCodecs), &mut disk).expect("it was formatted");
+            Node::open(config, [2; 32], now, Arc::new(StdCodecs), &mut disk).expect("the disk was formatted above");
         let mut alone = Alone {
             node,
             disk,
@@ -70,7 +70,7 @@ impl Alone {
         alone
     }
 
-    /// Connects a stranger.
+    /// Connects a client.
     pub fn connect(&mut self, listener: Listener) -> ConnId {
         let conn = self.out.next_conn();
         self.strangers.insert(conn);
@@ -78,14 +78,14 @@ impl Alone {
         conn
     }
 
-    /// A stranger sends this, unless the node has closed the connection.
+    /// Delivers a frame from a client, unless the node has closed the connection.
     pub fn hear(&mut self, conn: ConnId, frame: Rope) {
         if self.strangers.contains(&conn) {
             self.inputs.push_back(Input::Frame { conn, frame });
         }
     }
 
-    /// Lets all happen that is due in this time.
+    /// Processes all events that are due within `time`.
     pub fn run(&mut self, time: Nanos) {
         let end = self.now.mono + time;
         let mut here = 0;

@@ -1,6 +1,7 @@
-//! Speed against kafka-protocol 0.18 in the same run, as ratios: `cargo bench` in this directory.
+//! Measures speed relative to kafka-protocol 0.18 in the same run. Run `cargo bench` in this directory.
 //!
-//! The budget is 1.0 for the messages, 10 ns for a batch's header and 1 µs for 100 records. A line with `!` is over it.
+//! The budget is a ratio of 1.0 for messages, 10 ns for a batch header and 1 µs for 100 records. Lines over
+//! budget are marked with `!`.
 
 use std::hint::black_box;
 use std::time::Instant;
@@ -14,7 +15,7 @@ use wire::batch::{Batch, BatchBuilder, BatchHeader, BatchOptions, RecordIter};
 use wire::messages::*;
 use wire::{Message, Reader, Rope, Uuid, Writer};
 
-/// Nanoseconds for one call: the least of several rounds, which other work on the machine disturbs least.
+/// Returns the nanoseconds per call in the fastest of several rounds, which is least affected by other load.
 fn time(mut call: impl FnMut()) -> f64 {
     let round = |call: &mut dyn FnMut(), n: u32| {
         let start = Instant::now();
@@ -43,7 +44,7 @@ fn encoded<'a>(message: &impl Message<'a>, version: i16) -> Rope {
     w.finish().expect("it can be encoded")
 }
 
-/// Both ways, against theirs.
+/// Compares encoding and decoding with kafka-protocol.
 macro_rules! both {
     ($name:ident, $version:expr, $message:expr) => {{
         let message = $message;

@@ -1,7 +1,8 @@
-//! Against kacrab-protocol, which is generated from the schemas of Apache Kafka 4.3.0.
+//! Differential tests against kacrab-protocol, which is generated from the schemas of Apache Kafka 4.3.0.
 //!
-//! Every request and response that both know, at every version of 4.3: what one encodes the other decodes and encodes
-//! to the same bytes, and both see the same numbers under the same names.
+//! For every request and response that both support, at every version of 4.3, each side decodes the other's
+//! encoding and re-encodes it to the same bytes. Both must also decode the same numbers into the same field
+//! names.
 
 #[path = "../../../crates/wire/tests/common/random.rs"]
 mod random;
@@ -12,7 +13,7 @@ use wire::messages::{AnyRequest, AnyResponse};
 use wire::schema::{Kind, Schema};
 use wire::{ApiKey, Reader, Rope, Writer};
 
-/// Decodes with the other implementation: what it saw, and what it encodes.
+/// Decodes with kacrab-protocol. Returns the debug text of the message and its re-encoding.
 fn theirs(schema: &Schema, bytes: &Bytes, version: i16) -> Option<(String, Bytes)> {
     use kacrab_protocol::generated::*;
 
@@ -149,10 +150,10 @@ fn ours(schema: &Schema, bytes: &Rope, version: i16) -> (String, Bytes) {
     (seen, w.finish().expect(schema.name).to_bytes())
 }
 
-/// The numbers and truth values in a debug text, each with the name of its field, in the order of the text.
+/// Extracts the numbers and booleans of a debug text with their field names, in order.
 fn numbers(text: &str) -> Vec<(String, &str)> {
     let mut found = Vec::new();
-    // Text inside quotes could look like anything.
+    // Skip quoted strings, whose contents could look like fields.
     let mut in_quotes = false;
     let mut start = 0;
     let bytes = text.as_bytes();
@@ -168,7 +169,7 @@ fn numbers(text: &str) -> Vec<(String, &str)> {
                 let end = value.find(|c: char| c != '-' && c != '.' && !is_name(c)).unwrap_or(value.len());
                 let value = &value[..end];
                 let number = value.parse::<f64>().is_ok();
-                // The length of a rope is no field of Kafka's.
+                // The length of a rope is not a Kafka field.
                 if (number || value == "true" || value == "false") && name != "len" {
                     found.push((name.replace('_', "").to_lowercase(), value));
                 }
@@ -181,8 +182,8 @@ fn numbers(text: &str) -> Vec<(String, &str)> {
     found
 }
 
-/// Fields that came, or changed their names, after 4.3: at its versions they have their defaults. The last is of a
-/// version that nobody speaks any more.
+/// Fields that were added or renamed after 4.3, and so have their defaults at its versions. The last one
+/// belongs to a version that is no longer supported.
 const NEWER: &[(&str, &str)] = &[
     ("ApiVersionsRequest", "nodeid"),
     ("TxnOffsetCommitRequest", "generationid"),

@@ -1,7 +1,7 @@
-//! Against kafka-protocol 0.18, the usual choice.
+//! Differential tests against kafka-protocol 0.18, the most widely used Rust implementation.
 //!
-//! Every request and response that both know, at every version that both know: what one encodes the other decodes
-//! and encodes to the same bytes. And record batches: what one builds the other reads.
+//! For every request and response, at every version that both support, each side decodes the other's encoding
+//! and re-encodes it to the same bytes. Each side must also read the other's record batches.
 
 #[path = "../../../crates/wire/tests/common/random.rs"]
 mod random;
@@ -13,7 +13,7 @@ use wire::messages::{AnyRequest, AnyResponse};
 use wire::schema::{Kind, Schema};
 use wire::{ApiKey, Reader, Rope, Writer};
 
-/// What it encodes; none if it does not know the version after all.
+/// Re-encodes with kafka-protocol. Returns `None` if it does not support the version after all.
 fn theirs_again(schema: &Schema, version: i16, bytes: &Bytes) -> Option<Bytes> {
     let key = theirs::ApiKey::try_from(schema.key).expect("a key");
     let mut input = bytes.clone();
@@ -72,13 +72,13 @@ fn both_say_the_same() {
             }
         }
     }
-    // What its table of versions promises and its messages lack.
+    // Versions that kafka-protocol's version table lists but its messages do not implement.
     let lacking = [("InitProducerIdRequest", 6), ("OffsetCommitRequest", 10), ("OffsetFetchRequest", 10)];
     assert_eq!(unknown.into_iter().collect::<Vec<_>>(), lacking);
     assert!(compared > 5_000, "only {compared} messages were compared");
 }
 
-/// What they build we read, and what we build they read.
+/// Each implementation reads the batches that the other builds.
 #[test]
 fn batches_are_understood() {
     use codecs::StdCodecs;

@@ -1,5 +1,5 @@
-//! From a request to the response that tells that it failed as a whole (`AbstractRequest.getErrorResponse`): each API
-//! says it in its own way, some for each thing that was asked for.
+//! Builds the error response for a request that failed entirely (`AbstractRequest.getErrorResponse`). Some
+//! APIs have a top-level error code, others one per requested item.
 
 use wire::messages::alter_client_quotas_request::{EntityData, EntryData};
 use wire::messages::*;
@@ -9,10 +9,11 @@ use super::error::{ApiError, owned};
 use crate::ctx::Ctx;
 use crate::net::RequestToken;
 
-/// Tells who sent a request that it failed. `body` is the request without its header, and has been read before.
+/// Sends the error response for a request. `body` excludes the header and must have been decoded successfully
+/// before.
 pub fn fail(ctx: &mut Ctx<'_>, token: RequestToken, body: &Rope, error: &ApiError) {
     let request = AnyRequest::decode(token.key, token.version, &mut Reader::new(body));
-    let request = request.expect("a request that can be read can be read again");
+    let request = request.expect("the request was decoded successfully before");
     match error_response(&request, token.version, error) {
         Some(response) => ctx.net.respond_any(ctx.out, token, &response),
         None => {
@@ -21,8 +22,8 @@ pub fn fail(ctx: &mut Ctx<'_>, token: RequestToken, body: &Rope, error: &ApiErro
     }
 }
 
-/// The response to a request that failed. `None` for APIs that never fail as a whole here: those that neither the
-/// controller answers nor a broker passes on to it.
+/// Returns the error response for a request, or `None` for APIs that are neither handled by the controller
+/// nor forwarded to it, which never fail entirely here.
 pub fn error_response(
     request: &AnyRequest<'_>,
     version: i16,
@@ -45,12 +46,12 @@ pub fn error_response(
         AnyRequest::AllocateProducerIds(_) => code!(AllocateProducerIds, AllocateProducerIdsResponse),
         AnyRequest::AlterPartition(_) => code!(AlterPartition, AlterPartitionResponse),
         AnyRequest::AssignReplicasToDirs(_) => code!(AssignReplicasToDirs, AssignReplicasToDirsResponse),
-        // The code of the whole came with version 1.
+        // The top-level error code was added in version 1.
         AnyRequest::ElectLeaders(_) if version < 1 => {
             AnyResponse::ElectLeaders(ElectLeadersResponse::default())
         }
         AnyRequest::ElectLeaders(_) => code!(ElectLeaders, ElectLeadersResponse),
-        // The text came with version 2.
+        // The error message was added in version 2.
         AnyRequest::DescribeQuorum(_) if version < 2 => code!(DescribeQuorum, DescribeQuorumResponse),
         AnyRequest::DescribeQuorum(_) => code_and_message!(DescribeQuorum, DescribeQuorumResponse),
         AnyRequest::AddRaftVoter(_) => code_and_message!(AddRaftVoter, AddRaftVoterResponse),
@@ -70,7 +71,7 @@ pub fn error_response(
     })
 }
 
-/// The response of those APIs that have no error at the top: each thing that was asked for has failed.
+/// Builds the response for APIs without a top-level error code: every requested item gets the error.
 fn error_of_each(request: &AnyRequest<'_>, error: &ApiError) -> Option<AnyResponse<'static>> {
     let error_code = error.code.0;
     Some(match request {
@@ -141,7 +142,7 @@ fn error_of_each(request: &AnyRequest<'_>, error: &ApiError) -> Option<AnyRespon
     })
 }
 
-/// The entry of an answer that is about an entry of the request, without an error.
+/// Returns the response entry for a request entry, without an error.
 pub(crate) fn entry_of(entry: &EntryData<'_>) -> alter_client_quotas_response::EntryData<'static> {
     let part = |part: &EntityData<'_>| alter_client_quotas_response::EntityData {
         entity_type: owned(&part.entity_type),

@@ -6,7 +6,7 @@ use crate::api::incoming::advertised;
 use crate::controller::Controller;
 use crate::io::Listener;
 
-/// Every request that the controller answers or a broker passes on to it, with nothing in it.
+/// Returns an empty request of every API that the controller handles or a broker forwards.
 fn requests() -> alloc::vec::Vec<AnyRequest<'static>> {
     macro_rules! empty {
         ($($api:ident: $request:ident),* $(,)?) => {

@@ -1,17 +1,17 @@
-//! What has to be written when something about a partition changes: a pure function from the registration, what shall
-//! become of it, and who may lead, to one change record.
+//! Computes the change record for a partition: a pure function of its registration, the target state, and
+//! which replicas are acceptable leaders.
 //!
-//! The order matters, and is that of Kafka's `PartitionChangeBuilder`:
+//! The order of the steps matters, and is that of Kafka's `PartitionChangeBuilder`:
 //!
-//! 1. end a reassignment that can be ended;
-//! 2. work out the eligible leader replicas (KIP-966), before the election that may choose from them;
-//! 3. elect;
-//! 4. raise the leader epoch when replicas were taken away, so that they hear of it;
-//! 5. write what differs from the registration, and nothing else.
+//! 1. complete the reassignment, if possible;
+//! 2. compute the eligible leader replicas (KIP-966), which the election may choose from;
+//! 3. elect a leader;
+//! 4. bump the leader epoch if replicas were removed, so that they learn of the change;
+//! 5. write only the fields that differ from the registration.
 //!
-//! Why a last ISR member goes into the ELR: broker 1 is the last of the ISR and dies. The ISR becomes empty, nobody
-//! leads, and 1 stands in the ELR: it has everything below the high watermark, so it may lead once it is back. Had its
-//! disk lost something (an unclean shutdown), its registration takes it out of the ELR, and then only the last known
+//! The last ISR member moves to the ELR when it is fenced. The ISR is then empty and there is no leader, but
+//! that replica has everything below the high watermark, so it may lead when it returns. After an unclean
+//! shutdown it may have lost data, so its new registration removes it from the ELR. Then only the last known
 //! leader may lead, which counts as an unclean election.
 
 use crate::mutant::{Mutant, Mutants};
@@ -24,54 +24,53 @@ use crate::metadata::{
     TopicIdPartition,
 };
 
-/// How to choose a leader.
+/// Strategy for choosing a leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Election {
-    /// The preferred replica, if it may; else as [`Election::Online`].
+    /// The preferred replica if it is eligible, otherwise as [`Election::Online`].
     Preferred,
-    /// The present leader, if it may; else the first replica that may.
+    /// The current leader if it is eligible, otherwise the first eligible replica.
     Online,
-    /// As [`Election::Online`], and if none may, the first replica that is alive, with whatever it has.
+    /// As [`Election::Online`], falling back to the first live replica even if it lacks records.
     Unclean,
 }
 
-/// A change of one partition. Begin with [`PartitionChange::of`], set what shall differ, and [`build`] it.
+/// Builder of one partition's change record. Start with [`PartitionChangeBuilder::new`], set the target
+/// fields, and call [`build`].
 ///
-/// [`build`]: PartitionChange::build
+/// [`build`]: PartitionChangeBuilder::build
 pub struct PartitionChange<'a> {
-    /// The partition as it is.
+    /// The current registration.
     pub partition: &'a PartitionRegistration,
-    /// Which one it is.
     pub id: TopicIdPartition,
-    /// Whether a replica may lead: registered, unfenced, not shutting down, its log directory online.
+    /// True for a replica that may lead: registered, unfenced, not shutting down, and with an online log
+    /// directory.
     pub is_acceptable_leader: &'a dyn Fn(i32) -> bool,
-    /// Where a replica that is new on a broker goes.
+    /// Returns the log directory for a new replica on a broker.
     pub default_directory: &'a dyn Fn(i32) -> Uuid,
     /// The effective `min.insync.replicas`.
     pub min_isr: usize,
-    /// Whether eligible leader replicas are kept.
+    /// True if eligible leader replicas are enabled.
     pub elr_enabled: bool,
-    /// Bugs that are switched on.
     pub mutants: Mutants,
-    /// How to choose a leader.
     pub election: Election,
-    /// The ISR that shall be.
+    /// Target ISR.
     pub isr: Replicas,
-    /// The replicas that shall be.
+    /// Target replicas.
     pub replicas: Replicas,
-    /// The replicas that a reassignment shall take away.
+    /// Target list of replicas that a reassignment is removing.
     pub removing: Replicas,
-    /// The replicas that a reassignment shall add.
+    /// Target list of replicas that a reassignment is adding.
     pub adding: Replicas,
-    /// A broker that came back after an unclean shutdown: it may have lost what it had.
+    /// A broker that returned after an unclean shutdown and may have lost data.
     pub unclean_shutdown: Option<i32>,
-    /// The recovery state that shall be.
+    /// Target recovery state.
     pub leader_recovery_state: LeaderRecoveryState,
-    /// A broker whose replica is in this directory now.
+    /// A broker and the new directory of its replica.
     pub directory: Option<(i32, Uuid)>,
 }
 
-/// Who shall lead, and whether that may lose records.
+/// The elected leader, and whether the election may lose records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Elected {
     leader: i32,
@@ -79,7 +78,7 @@ struct Elected {
 }
 
 impl<'a> PartitionChange<'a> {
-    /// A change that changes nothing by itself, except that a leader is elected if one is needed and can be.
+    /// Creates a builder that changes nothing, except that it elects a leader if one is needed and available.
     pub fn of(
         partition: &'a PartitionRegistration,
         id: TopicIdPartition,
@@ -105,7 +104,7 @@ impl<'a> PartitionChange<'a> {
         }
     }
 
-    /// The record, or `None` if nothing changes.
+    /// Returns the record, or `None` if nothing changes.
     pub fn build(mut self) -> Option<PartitionChangeRecord> {
         let mut record = PartitionChangeRecord {
             topic_id: self.id.topic_id,
@@ -130,8 +129,8 @@ impl<'a> PartitionChange<'a> {
         (!says_nothing(&record)).then_some(record)
     }
 
-    /// Ends a reassignment once the ISR has every replica that it adds; when it takes away more than it adds, also
-    /// every replica that stays.
+    /// Completes a reassignment once the ISR contains all added replicas. If more replicas are removed than
+    /// added, the ISR must also contain all remaining ones.
     fn complete_reassignment(&mut self) {
         if self.removing.is_empty() && self.adding.is_empty() {
             return;
@@ -150,8 +149,8 @@ impl<'a> PartitionChange<'a> {
         }
     }
 
-    /// The eligible leader replicas that follow from the target ISR: none when the ISR is large enough, else whoever
-    /// was in the ISR or in the ELR and is not in the target ISR, unless its shutdown was unclean.
+    /// Returns the ELR for the target ISR: empty if the ISR has at least `min_isr` members, otherwise the
+    /// current ISR and ELR members that are not in the target ISR and did not shut down uncleanly.
     fn target_elr(&self) -> Replicas {
         if !self.elr_enabled {
             return Replicas::from_slice(&self.partition.elr);
@@ -220,7 +219,7 @@ impl<'a> PartitionChange<'a> {
         clean(NO_LEADER)
     }
 
-    /// The last known leader, once nobody is in the ISR or the ELR any more: it is the best that there is.
+    /// Elects the last known leader as a last resort, once both the ISR and the ELR are empty.
     fn last_known_leader(&self, elr: &[i32]) -> Option<Elected> {
         if !self.elr_enabled || !self.isr.is_empty() || !elr.is_empty() {
             return None;
@@ -239,7 +238,7 @@ impl<'a> PartitionChange<'a> {
     }
 
     fn write_elr(&self, mut elr: Replicas, record: &mut PartitionChangeRecord) {
-        // An unclean election has named the ISR: what was eligible before is not any more.
+        // An unclean election has reset the ISR, so the previous ELR is no longer eligible.
         if record.isr.is_some() || !self.elr_enabled {
             elr.clear();
         }
@@ -255,7 +254,8 @@ impl<'a> PartitionChange<'a> {
         }
     }
 
-    /// Remembers the last leader when the partition loses its last ISR member, forgets it when somebody leads.
+    /// Records the last leader when the ISR becomes empty, and clears it when the partition has a leader
+    /// again.
     fn write_last_known_leader(&self, record: &mut PartitionChangeRecord) {
         if !self.elr_enabled {
             return;

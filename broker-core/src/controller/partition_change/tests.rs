@@ -1,4 +1,4 @@
-//! Cases are drawn as text: the partition as it is, what happens, and the record that has to follow.
+//! Each case is three strings: the partition, the change, and the expected record.
 
 use super::*;
 use alloc::string::{String, ToString};
@@ -14,7 +14,8 @@ fn directory(broker: i32) -> Uuid {
     Uuid([100 + broker as u8; 16])
 }
 
-/// `replicas=1,2,3 isr=1 leader=1 …`: what is left out is empty, the leader is the first of the ISR or -1.
+/// Parses `replicas=1,2,3 isr=1 leader=1 …`. Omitted lists are empty; the leader defaults to the first ISR
+/// member, or -1.
 fn partition(text: &str) -> PartitionRegistration {
     let mut p = PartitionRegistration::created(ids("1"), Directories::from_slice(&[directory(1)]), ids("1"));
     p.leader_epoch = 4;
@@ -78,7 +79,7 @@ fn built(partition: &PartitionRegistration, what: &str) -> String {
         }
     }
     let Some(record) = change.build() else { return "nothing".to_string() };
-    // Whatever is written has to fit.
+    // Every record must merge into its partition.
     partition.merge(&record).expect("the record fits the partition");
     show(&record)
 }
@@ -119,15 +120,15 @@ fn check(cases: &[(&str, &str, &str)]) {
 #[test]
 fn a_broker_is_fenced() {
     check(&[
-        // The leader: the next in assignment order leads.
+        // The leader is fenced: the next replica in assignment order takes over.
         ("replicas=1,2,3", "dead=1", "isr=[2,3] leader=2"),
         ("replicas=3,1,2", "dead=1", "isr=[3,2]"),
-        // Below min.insync.replicas whoever left stands in the ELR.
+        // Below min.insync.replicas, the departing replica moves to the ELR.
         ("replicas=1,2,3 isr=2,3", "dead=2", "isr=[3] elr=[2] leader=3"),
-        // From the ELR another can lead at once.
+        // An ELR member can take over immediately.
         ("replicas=1,2,3 isr=3 elr=2", "dead=3", "isr=[2] elr=[3] leader=2"),
         ("replicas=1,2", "dead=2 min=1", "isr=[1]"),
-        // A follower that is not in the ISR concerns nobody.
+        // Fencing a follower outside the ISR changes nothing.
         ("replicas=1,2,3 isr=1,2", "dead=3", "nothing"),
     ]);
 }
@@ -135,10 +136,10 @@ fn a_broker_is_fenced() {
 #[test]
 fn the_last_member_of_the_isr_leaves() {
     check(&[
-        // Killed or shut down: nobody leads, the ISR is empty, it stands in ELR and last known ELR.
+        // Killed or shut down: no leader, an empty ISR, and the replica is in the ELR and the last known ELR.
         ("replicas=2,1 isr=2", "dead=2 min=1", "isr=[] elr=[2] last=[2] leader=-1"),
         ("replicas=1,2,3 isr=3 elr=2", "dead=3,2", "isr=[] elr=[2,3] last=[3] leader=-1"),
-        // Without ELR it stays in the ISR, and nobody leads.
+        // Without ELR it stays in the ISR, and there is no leader.
         ("replicas=2,1 isr=2", "dead=2 min=1 noelr=", "leader=-1"),
     ]);
 }
@@ -146,12 +147,12 @@ fn the_last_member_of_the_isr_leaves() {
 #[test]
 fn a_broker_is_unfenced() {
     check(&[
-        // From the ELR: it leads, alone in the ISR.
+        // An ELR member becomes the leader and the only ISR member.
         ("replicas=2,1 isr= elr=2 last=2", "dead= min=1", "isr=[2] elr=[] last=[] leader=2"),
         ("replicas=1,2,3 isr= elr=2,3 last=3", "dead=3,1", "isr=[2] elr=[3] last=[] leader=2"),
-        // One that is neither in the ISR nor in the ELR changes nothing.
+        // A replica outside both the ISR and the ELR changes nothing.
         ("replicas=1,2,3 isr= elr=3 last=3", "dead=3", "nothing"),
-        // Nobody is eligible: the last known leader, as an unclean election.
+        // With no eligible replica, the last known leader is elected uncleanly.
         ("replicas=1,2,3 isr= elr= last=3", "dead=1,2", "isr=[3] last=[] leader=3 recovery=1"),
         ("replicas=1,2,3 isr= elr= last=3", "dead=3", "nothing"),
         // Without ELR: the last member of the ISR.
@@ -168,13 +169,13 @@ fn unclean_elections() {
             "dead=1 election=unclean",
             "isr=[2] elr=[] last=[] leader=2 recovery=1",
         ),
-        // Clean ones come first.
+        // A clean election takes precedence.
         ("replicas=1,2,3 isr=3", "election=unclean", "nothing"),
         ("replicas=1,2,3 isr= elr=3 last=1", "dead=1 election=unclean", "isr=[3] elr=[] last=[] leader=3"),
-        // Recovering already: said only once.
+        // Already recovering: the state is not written again.
         ("replicas=1,2 isr=1 recovering=", "dead=1 election=unclean min=1 noelr=", "isr=[2] leader=2"),
         ("replicas=1,2 isr=1", "dead=1 election=unclean min=1 noelr=", "isr=[2] leader=2 recovery=1"),
-        // Nobody is alive.
+        // No replica is alive.
         ("replicas=1,2 isr= elr=1 last=1", "dead=1,2 election=unclean", "nothing"),
     ]);
 }
@@ -192,8 +193,8 @@ fn preferred_elections() {
 #[test]
 fn unclean_shutdowns_lose_eligibility() {
     check(&[
-        // Fenced, in the ELR, back with an unclean shutdown: not eligible any more. It was the last leader, but it is
-        // fenced still, so nobody leads yet.
+        // An ELR member that returns after an unclean shutdown is no longer eligible. It was the last leader,
+        // but is still fenced, so there is no leader yet.
         ("replicas=2,1 isr= elr=2 last=2", "unclean_shutdown=2 dead=2 min=1", "elr=[]"),
         ("replicas=1,2,3 isr=3 elr=2", "unclean_shutdown=2 dead=2", "elr=[]"),
         // Still in the ISR: it restarted before its session ended.
@@ -209,7 +210,7 @@ fn isr_changes_by_the_leader() {
         ("replicas=1,2,3", "isr=1", "isr=[1] elr=[2,3]"),
         ("replicas=1,2,3 isr=1 elr=2,3", "isr=1,2", "isr=[1,2] elr=[]"),
         ("replicas=1,2,3 isr=1 elr=2,3", "isr=1,2 min=3", "isr=[1,2] elr=[3]"),
-        // The leader says that it has recovered.
+        // The leader reports that it has recovered.
         ("replicas=1,2 isr=1 recovering=", "isr=1,2 recovered=", "isr=[1,2] recovery=0"),
         ("replicas=1,2,3", "isr=1,2,3", "nothing"),
     ]);
@@ -218,37 +219,37 @@ fn isr_changes_by_the_leader() {
 #[test]
 fn reassignments() {
     check(&[
-        // It begins.
+        // The reassignment starts.
         (
             "replicas=1,2 isr=1,2",
             "replicas=3,1,2 removing=2 adding=3",
             "replicas=[3,1,2] removing=[2] adding=[3] directories",
         ),
-        // Another order of the same replicas is done at once; the leader stays.
+        // Reordering the same replicas completes immediately and keeps the leader.
         ("replicas=1,2 isr=1,2", "replicas=2,1", "replicas=[2,1] directories"),
-        // The new replica is in sync: done. Leadership stays with 1, the epoch is raised since 2 goes.
+        // The new replica is in sync, which completes it. Broker 1 stays leader; removing 2 bumps the epoch.
         (
             "replicas=3,1,2 isr=1,2 leader=1 removing=2 adding=3",
             "isr=1,2,3",
             "isr=[1,3] replicas=[3,1] removing=[] adding=[] leader=1 directories",
         ),
-        // The leader goes: another leads.
+        // The leader is removed, so another replica is elected.
         (
             "replicas=2,3,1 isr=1,2 leader=1 removing=1 adding=3",
             "isr=1,2,3",
             "isr=[2,3] replicas=[2,3] removing=[] adding=[] leader=2 directories",
         ),
-        // The new replica is dead: it neither fails nor ends.
+        // The new replica is dead: the reassignment stays in progress.
         ("replicas=3,1,2 isr=1,2 leader=1 removing=2 adding=3", "dead=3", "nothing"),
-        // As many added as removed: those that are added have to be in sync, others need not.
+        // As many added as removed: only the added replicas must be in sync.
         (
             "replicas=3,1,2 isr=2,1 leader=2 removing=2 adding=3",
             "isr=2,3",
             "isr=[3] replicas=[3,1] removing=[] adding=[] elr=[1,2] leader=3 directories",
         ),
-        // More removed than added: all that stay have to be in sync.
+        // More removed than added: all remaining replicas must be in sync.
         ("replicas=4,1,2,3 isr=2 leader=2 removing=2,3 adding=4", "isr=2,4", "isr=[2,4]"),
-        // Removing only: at least one that stays.
+        // Only removals: at least one remaining replica must be in sync.
         ("replicas=1,2 isr=2 leader=2 removing=2", "min=1", "nothing"),
     ]);
 }

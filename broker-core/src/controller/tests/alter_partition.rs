@@ -1,4 +1,4 @@
-//! AlterPartition: what is checked, in which order, and what is answered.
+//! AlterPartition: validation order and responses.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -47,7 +47,7 @@ impl Story {
         }
     }
 
-    /// The error of the whole and of the partition.
+    /// Returns the top-level error and the partition's error.
     fn ask(
         &mut self,
         version: i16,
@@ -79,7 +79,7 @@ fn the_first_objection_is_the_answer() {
     assert_eq!(unknown, (ErrorCode::NONE, ErrorCode::UNKNOWN_TOPIC_ID));
     s.refuses("partition", ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, |p| p.partition_index = 7);
 
-    // Each of these also has every later fault.
+    // Each case also fails every later check.
     let later = |p: &mut PartitionData| {
         p.new_isr_with_epochs.clear();
         p.leader_recovery_state = 1;
@@ -134,7 +134,7 @@ fn members_must_be_unfenced_and_not_shutting_down() {
     s.cluster.beat(2, |r| r.want_shut_down = true);
     assert!(s.cluster.committed.broker(2).unwrap().in_controlled_shutdown);
     s.refuses("shutting down", ErrorCode::INELIGIBLE_REPLICA, |_| {});
-    // An epoch that is not known is not compared; that of version 2 never is.
+    // An unknown epoch is not compared, and version 2 has none.
     s.cluster.stop(2, &[1, 3, 4]);
     s.cluster.pass_with_heartbeats(10_000, &[1, 3, 4]);
     let epoch = s.cluster.broker_epochs[&2];
@@ -162,7 +162,7 @@ fn the_isr_shrinks_into_the_elr_and_grows_out_of_it() {
     assert_eq!(cluster.show("t", 0), "leader 1 epoch 0 isr [1] elr [2,3] last []");
     cluster.alter_isr("t", 0, &[1, 3]);
     assert_eq!(cluster.show("t", 0), "leader 1 epoch 0 isr [1,3] elr [] last []");
-    // What is there already is answered, and not written again.
+    // An unchanged ISR gets a response, but no record.
     let appended = cluster.log.records.len();
     let again = cluster.alter_isr("t", 0, &[1, 3]);
     assert_eq!((again.error_code, again.partition_epoch, cluster.log.records.len()), (0, 2, appended));
@@ -181,13 +181,13 @@ fn the_end_of_a_reassignment_may_depose_the_leader() {
     );
     assert_eq!(cluster.ongoing(), [(0, vec![3, 1, 2]), (1, vec![2, 3, 1])]);
 
-    // The leader stays: it is answered as always, in a new leader epoch.
+    // The leader stays: a normal response with a new leader epoch.
     let stays = cluster.alter_isr("p2", 0, &[1, 2, 3]);
     assert_eq!(
         (ErrorCode(stays.error_code), stays.isr, stays.leader_epoch),
         (ErrorCode::NONE, vec![1, 3], 1)
     );
-    // The leader goes: it is told so, and the change stands.
+    // The leader is removed: it gets NEW_LEADER_ELECTED, and the change is applied.
     let goes = cluster.alter_isr("p2", 1, &[1, 2, 3]);
     assert_eq!(ErrorCode(goes.error_code), ErrorCode::NEW_LEADER_ELECTED);
     assert_eq!(cluster.show("p2", 1), "leader 2 epoch 1 isr [2,3] elr [] last []");
@@ -219,7 +219,7 @@ fn a_removed_replica_that_is_still_eligible_cannot_return_to_a_partition_without
     assert_eq!((before.leader, &before.elr[..]), (-1, &[1, 2, 3][..]));
     assert_eq!(cluster.reassign("t", 1, Some(&[1, 2, 3])), Err(ErrorCode::UNKNOWN_SERVER_ERROR));
     assert_eq!(*cluster.partition("t", 1), before);
-    // Kafka looks for the directory only of a broker that is active.
+    // Kafka looks up the directory only for an active broker.
     cluster.kill(2);
     assert_eq!(cluster.reassign("t", 1, Some(&[1, 2])), Ok(()));
 }

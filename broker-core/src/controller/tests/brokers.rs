@@ -1,4 +1,4 @@
-//! Brokers come and go.
+//! Broker registration, fencing and shutdown.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -103,7 +103,7 @@ fn a_killed_leader_is_fenced_after_its_session_and_others_lead() {
         .collect();
     assert_eq!(changed.len(), 2);
 
-    // Its process comes back: it is in no ISR until a leader takes it in.
+    // The broker restarts, and is in no ISR until a leader adds it.
     assert_eq!(cluster.register(1, -1).map(|_| ()), Ok(()));
     assert!(!cluster.beat(1, |_| {}).is_fenced);
     assert_eq!(cluster.show("purchases", 0), "leader 2 epoch 1 isr [2,3] elr [] last []");
@@ -117,11 +117,12 @@ fn brokers_that_die_together_are_fenced_one_after_the_other() {
     let mut cluster = Cluster::with_brokers(3, &[]);
     cluster.topic("t", &[&[1, 2, 3]], "min.insync.replicas=2");
     cluster.pass(11_000);
-    // The last two stand in the ELR, the last leader in the last known ELR.
+    // The last two are in the ELR, and the last leader is in the last known ELR.
     assert_eq!(cluster.show("t", 0), "leader -1 epoch 3 isr [] elr [2,3] last [3]");
     assert!(cluster.committed.brokers.values().all(|b| b.fenced));
 
-    // They come back after kill -9: nobody is eligible any more, so it is the last known leader that leads.
+    // The brokers restart after kill -9. No replica is eligible any more, so the last known leader is
+    // elected.
     for id in [1, 2] {
         cluster.start(id);
         assert_eq!(cluster.partition("t", 0).leader, -1, "broker {id} is not it");
@@ -167,7 +168,7 @@ fn a_controlled_shutdown_hands_over_first() {
     assert!(!first.should_shut_down && !first.is_fenced);
     assert_eq!(cluster.show("t", 0), "leader 2 epoch 1 isr [2,3] elr [] last []");
     assert!(cluster.events.contains(&Event::BrokerInControlledShutdown { broker: 1 }));
-    // It waits until 2 and 3 have heard of it.
+    // The shutdown waits until 2 and 3 have replayed the handover.
     assert!(!cluster.beat(1, |r| r.want_shut_down = true).should_shut_down);
     cluster.beat(2, |_| {});
     assert!(!cluster.beat(1, |r| r.want_shut_down = true).should_shut_down);
@@ -177,7 +178,7 @@ fn a_controlled_shutdown_hands_over_first() {
     let reason = FenceReason::ShutDown;
     assert!(cluster.events.contains(&Event::BrokerFenced { broker: 1, reason }));
 
-    // Its session lives on until it times out; and the fencing is told once.
+    // The session lasts until it times out, and the fencing event is emitted only once.
     let epoch = cluster.broker_epochs[&1];
     assert_eq!(cluster.register(1, epoch), Err(ErrorCode::DUPLICATE_BROKER_REGISTRATION));
     cluster.pass_with_heartbeats(10_000, &[2, 3]);
@@ -240,7 +241,7 @@ fn a_log_directory_fails() {
         cluster.beat(id, |_| {});
     }
     cluster.topic("t", &[&[1, 2], &[1, 2]], "");
-    // The broker has two directories, so it chooses, and says so.
+    // The broker has two directories, so it chooses one and reports it.
     assert_eq!(cluster.partition("t", 0).directories[0], Uuid::ZERO);
     let topic_id = cluster.committed.topics.id_of("t").unwrap();
     let assigned = |id, partition_index| assign_replicas_to_dirs_request::DirectoryData {

@@ -65,7 +65,7 @@ fn settings_of_topics_brokers_and_the_cluster() {
     };
     assert_eq!(cluster.events, [event]);
 
-    // What is the same is not written again, except for brokers, which read their files again.
+    // An unchanged value is not written again, except for brokers, which reload their files.
     let before = cluster.log.records.len();
     cluster.set("orders", "retention.ms", "60000");
     assert_eq!(cluster.log.records.len(), before);
@@ -99,7 +99,7 @@ fn lists_grow_and_shrink() {
 fn a_value_that_no_record_takes_is_refused() {
     let mut cluster = Cluster::with_brokers(1, &[]);
     cluster.topic("t", &[&[1]], "");
-    // A request carries no longer text either, so it can only grow too long.
+    // A request cannot carry a longer string either, so the value can only get too long by appending.
     let list = |partitions: core::ops::Range<i32>| {
         partitions.map(|partition| alloc::format!("{partition}:1")).collect::<Vec<_>>().join(",")
     };
@@ -195,7 +195,7 @@ fn a_changed_min_insync_replicas_forgets_the_elr() {
     assert_eq!(cluster.show("t", 0), "leader 1 epoch 0 isr [1] elr [] last []");
     assert_eq!(cluster.partition("t", 0).partition_epoch, epoch + 1);
     assert_eq!(cluster.show("other", 0), "leader 1 epoch 0 isr [1] elr [2,3] last []");
-    // The cluster-wide one concerns all topics.
+    // The cluster-wide value affects all topics.
     assert_eq!(one(&mut cluster, (4, "", "min.insync.replicas", SET, Some("2"))).0, ErrorCode::NONE);
     assert_eq!(cluster.show("other", 0), "leader 1 epoch 0 isr [1] elr [] last []");
 }

@@ -1,5 +1,5 @@
-//! The metadata log that Apache Kafka 4.3.1 wrote through a session of failovers: every fencing, unfencing and
-//! controlled shutdown in it is decided again here, on the state that Kafka had, and must come to the same records.
+//! Replays a metadata log that Apache Kafka 4.3.1 wrote during a series of failovers. Every fencing,
+//! unfencing and controlled shutdown is recomputed from Kafka's state and must produce the same records.
 
 #[allow(clippy::duplicate_mod, reason = "other tests of this crate read the archive too")]
 use alloc::string::String;
@@ -22,7 +22,7 @@ use crate::quota::clients::MutationQuota;
 
 const LOG: &str = "failover/controller-101/__cluster_metadata-0/00000000000000000000.log";
 
-/// The batches of metadata records, each with the offset of its first, and the version in which each record stands.
+/// Returns the batches of metadata records, each with its base offset and the version of every record.
 fn batches() -> Vec<(i64, Vec<(i16, MetadataRecord)>)> {
     let log = Rope::from(bytes::Bytes::from(test_data::file(LOG)));
     let mut all = Vec::new();
@@ -75,7 +75,7 @@ fn kafkas_decisions_are_ours() {
                 _ => None,
             })
         };
-        // A batch may hold more than one operation: only those are compared that are alone in theirs.
+        // A batch may hold several operations. Only batches with a single one are compared.
         if let (Some(change), None) = (changes().next(), changes().nth(1)) {
             let mutations = MutationQuota::UNBOUNDED;
             let mut env = Env { now, config, rng: &mut rng, next_offset: base_offset, mutations };
@@ -100,7 +100,7 @@ fn kafkas_decisions_are_ours() {
     assert_eq!(state.image.topics.topic_named("purchases").unwrap().partitions.len(), 3);
 }
 
-/// What we would have written where Kafka wrote this change.
+/// Returns the records that this controller generates for the change that Kafka wrote.
 fn decide(
     state: &mut State,
     env: &mut Env<'_>,

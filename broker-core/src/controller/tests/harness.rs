@@ -1,4 +1,5 @@
-//! A controller with a metadata log that is committed by hand, and brokers that are only requests.
+//! Test harness: a controller with a manually committed metadata log, and brokers that exist only as
+//! requests.
 
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
@@ -19,7 +20,7 @@ use crate::metadata::{ImageDelta, PartitionRegistration, TopicIdPartition};
 use crate::net::Net;
 use crate::testing::MemDisk;
 
-/// A metadata log that never fails, unless it is told that it does not lead.
+/// A metadata log whose appends fail only if `is_leader` is false.
 pub struct FakeLog {
     pub records: Vec<MetadataRecord>,
     pub first_offset: i64,
@@ -47,7 +48,7 @@ impl MetadataLog for FakeLog {
     }
 }
 
-/// An answer that may not have come yet.
+/// Handle to a request whose response may not have arrived yet.
 pub struct Asked {
     conn: ConnId,
     version: i16,
@@ -62,7 +63,7 @@ pub struct Cluster {
     pub now: Now,
     rng: Rng,
     disk: MemDisk,
-    /// What everybody else sees: the committed records.
+    /// The externally visible image: committed records only.
     pub committed: MetadataImage,
     pub events: Vec<Event>,
     answers: SortedMap<ConnId, Rope>,
@@ -151,7 +152,7 @@ impl Cluster {
         self.with(|controller, ctx, _| controller.resign(ctx));
     }
 
-    /// Commits all that was appended. The image that everybody sees then is that of the controller.
+    /// Commits all appended records, after which the committed image equals the controller's.
     pub fn commit(&mut self) {
         let mut delta = ImageDelta::default();
         for offset in self.committed.offset.max(self.log.first_offset - 1) + 1..self.log.next_offset() {
@@ -165,7 +166,7 @@ impl Cluster {
         }
     }
 
-    /// Lets time pass, with all timers, and commits what they write.
+    /// Advances time, firing timers and committing their records.
     pub fn pass(&mut self, ms: u64) {
         let end = self.now.mono.plus_millis(ms);
         while let Some(due) = self.controller.deadline().filter(|due| *due <= end) {
@@ -176,7 +177,7 @@ impl Cluster {
         self.now.mono = end;
     }
 
-    /// Lets time pass while these brokers send their heartbeats.
+    /// Advances time while `brokers` send heartbeats.
     pub fn pass_with_heartbeats(&mut self, ms: u64, brokers: &[i32]) {
         for _ in 0..ms / 500 {
             self.pass(500);
@@ -186,13 +187,13 @@ impl Cluster {
         }
     }
 
-    /// Sends a request; its answer may come later.
+    /// Sends a request; the response may be deferred.
     pub fn send<'a, R: Request<'a>>(&mut self, request: &R, version: i16) -> Asked {
         let token = self.token(R::KEY, version);
         self.send_as(token, request)
     }
 
-    /// Sends a request with a token of its own.
+    /// Sends a request with the given token.
     pub fn send_as<'a, R: Request<'a>>(&mut self, token: RequestToken, request: &R) -> Asked {
         let mut w = Writer::with_capacity(64);
         request.encode(&mut w, token.version).unwrap();
@@ -218,7 +219,7 @@ impl Cluster {
         }
     }
 
-    /// The token of a request on a connection of its own.
+    /// Returns a request token for a new connection.
     pub fn token(&mut self, key: ApiKey, version: i16) -> RequestToken {
         let conn = self.out.next_conn();
         self.net.accepted(self.now, conn, Listener::Controller, "10.0.0.1".to_string());
@@ -230,24 +231,24 @@ impl Cluster {
         self.answers.contains_key(&asked.conn)
     }
 
-    /// The answer to a request, which must have come.
+    /// Returns the response to a request, which must have arrived.
     pub fn answer<R>(&mut self, asked: &Asked) -> R
     where
         R: for<'r> Message<'r>,
     {
-        let frame = self.answers.remove(&asked.conn).expect("it was answered");
+        let frame = self.answers.remove(&asked.conn).expect("the request has a response");
         let mut reader = body(&frame);
         let answer = R::decode(&mut reader, asked.version).unwrap();
         reader.finish().unwrap();
         answer
     }
 
-    /// What somebody sees in the answer to a request, which must have come.
+    /// Passes the response to a request, which must have arrived, to `inspect`.
     pub fn answer_to<R, T>(&mut self, asked: &Asked, look: impl for<'r> FnOnce(&R::Response<'r>) -> T) -> T
     where
         R: Request<'static>,
     {
-        let frame = self.answers.remove(&asked.conn).expect("it was answered");
+        let frame = self.answers.remove(&asked.conn).expect("the request has a response");
         let mut reader = body(&frame);
         let answer = R::Response::decode(&mut reader, asked.version).unwrap();
         reader.finish().unwrap();
@@ -282,7 +283,8 @@ impl Cluster {
         }
     }
 
-    /// Registers a broker anew; its previous process ended cleanly in `previous_epoch`, if that is its last one.
+    /// Registers a new incarnation of a broker. The shutdown counts as clean if `previous_epoch` was its last
+    /// epoch.
     pub fn register(&mut self, id: i32, previous_epoch: i64) -> Result<i64, ErrorCode> {
         let request = self.registration(id, previous_epoch);
         let asked = self.send(&request, 4);
@@ -302,7 +304,7 @@ impl Cluster {
         assert!(!answer.is_fenced, "broker {id} is unfenced");
     }
 
-    /// One heartbeat of a broker that has replayed all that is committed.
+    /// Sends one heartbeat from a broker that has replayed all committed records.
     pub fn beat(
         &mut self,
         id: i32,
@@ -320,7 +322,7 @@ impl Cluster {
         self.answer(&asked)
     }
 
-    /// SIGTERM: heartbeats until the broker may go.
+    /// SIGTERM: sends heartbeats until the broker may shut down.
     pub fn stop(&mut self, id: i32, others: &[i32]) {
         for _ in 0..4 {
             if self.beat(id, |r| r.want_shut_down = true).should_shut_down {
@@ -333,7 +335,7 @@ impl Cluster {
         panic!("broker {id} is not let go");
     }
 
-    /// kill -9: nothing is heard of it any more, and its session ends.
+    /// kill -9: the broker stops sending heartbeats and its session expires.
     pub fn kill(&mut self, id: i32) {
         let others: Vec<i32> =
             self.committed.brokers.values().filter(|b| !b.fenced && b.id != id).map(|b| b.id).collect();
@@ -374,7 +376,7 @@ impl Cluster {
         })
     }
 
-    /// Makes a topic with these replicas, and settings `a=b c=d`.
+    /// Creates a topic with these replicas, and settings in the form `a=b c=d`.
     pub fn topic(&mut self, name: &str, assignments: &[&[i32]], settings: &str) {
         let mut topic = Cluster::creatable(name, assignments);
         let setting = |word: &str| {
@@ -392,7 +394,7 @@ impl Cluster {
         self.committed.partition(TopicIdPartition { topic_id, partition: number }).unwrap()
     }
 
-    /// `leader 1 epoch 0 isr 1,2,3 elr  last `, as committed.
+    /// Formats a committed partition as `leader 1 epoch 0 isr 1,2,3 elr  last `.
     pub fn show(&self, name: &str, number: i32) -> String {
         let p = self.partition(name, number);
         let list = |ids: &[i32]| ids.iter().map(|r| r.to_string()).collect::<Vec<_>>().join(",");
@@ -400,7 +402,7 @@ impl Cluster {
         alloc::format!("leader {} epoch {} isr [{isr}] elr [{elr}] last [{last}]", p.leader, p.leader_epoch)
     }
 
-    /// Asks for an ISR as the leader of a partition would.
+    /// Sends AlterPartition as the partition's leader would.
     pub fn alter_isr(
         &mut self,
         name: &str,
@@ -432,7 +434,7 @@ impl Cluster {
         answer.topics[0].partitions[0].clone()
     }
 
-    /// Asks for other replicas, or to take that back.
+    /// Starts a reassignment, or cancels it if `replicas` is `None`.
     pub fn reassign(&mut self, name: &str, number: i32, replicas: Option<&[i32]>) -> Result<(), ErrorCode> {
         let partition = alter_partition_reassignments_request::ReassignablePartition {
             partition_index: number,
@@ -464,20 +466,20 @@ impl Cluster {
         })
     }
 
-    /// The changes of partitions since an offset.
+    /// Returns the partition changes since `offset`.
     pub fn changes_since(&self, offset: i64) -> Vec<MetadataRecord> {
         let records = &self.log.records[(offset - self.log.first_offset) as usize..];
         records.iter().filter(|r| r.name() == "PartitionChangeRecord").cloned().collect()
     }
 
-    /// The kinds of the records since an offset, without the heartbeat of the log.
+    /// Returns the record types since `offset`, omitting NoOpRecords.
     pub fn kinds_since(&self, offset: i64) -> Vec<&'static str> {
         let records = &self.log.records[(offset - self.log.first_offset) as usize..];
         records.iter().map(MetadataRecord::name).filter(|name| *name != "NoOpRecord").collect()
     }
 }
 
-/// What follows the header. All APIs are asked in flexible versions here.
+/// Skips the response header. All requests here use flexible versions.
 fn body(frame: &Rope) -> Reader<'_> {
     let mut reader = Reader::new(frame);
     assert_eq!(reader.i32().unwrap(), 1, "the correlation id");

@@ -1,4 +1,4 @@
-//! Activation, resignation, who is told what, and when.
+//! Activation, resignation, and the timing of responses and events.
 
 use alloc::string::ToString;
 use alloc::vec;
@@ -19,7 +19,7 @@ fn a_new_cluster_begins_with_the_bootstrap_records() {
         cluster.committed.configs.value(crate::metadata::ResourceType::Broker, "", "min.insync.replicas");
     assert_eq!(min_isr.map(|v| &**v), Some("2"));
 
-    // The next one finds them there.
+    // The next controller finds them in the log.
     let mut cluster = cluster;
     let appended = cluster.log.records.len();
     cluster.resign();
@@ -33,7 +33,7 @@ fn answers_wait_for_the_commit_and_events_too() {
     cluster.events.clear();
     let topics = vec![Cluster::creatable("t", &[&[1]])];
     let create = cluster.send(&CreateTopicsRequest { topics, timeout_ms: 1, validate_only: false }, 7);
-    // One that writes nothing has read what is not committed: it waits as well.
+    // A read-only request may have seen uncommitted state, so it waits as well.
     let list = cluster.send(&ListPartitionReassignmentsRequest { topics: None, ..Default::default() }, 0);
     assert!(!cluster.is_answered(&create) && !cluster.is_answered(&list));
     assert_eq!(cluster.events, []);
@@ -61,7 +61,7 @@ fn whoever_waits_when_the_controller_resigns_is_told_so() {
     assert_eq!(error, (ErrorCode::NOT_CONTROLLER.0, "No controller appears to be active.".to_string()));
     assert_eq!(cluster.events.last(), Some(&Event::ControllerResigned { epoch: 1 }));
 
-    // And whoever asks then.
+    // Later requests are rejected too.
     cluster.net.set_active_controller(Some(102));
     let later = cluster.send(&request, 7);
     let error = cluster.answer_to::<CreateTopicsRequest<'_>, _>(&later, told);

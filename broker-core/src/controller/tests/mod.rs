@@ -1,4 +1,4 @@
-//! Stories of a whole controller, told through its requests; the log commits when the story says so.
+//! Tests that drive a whole controller through its requests, with explicit commits.
 
 mod alter_partition;
 mod brokers;

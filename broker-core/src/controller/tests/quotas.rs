@@ -1,5 +1,4 @@
-//! AlterClientQuotas: what is refused, and which records are written; and controller_mutation_rate, which the controller
-//! holds its clients to.
+//! AlterClientQuotas validation and records, and enforcement of `controller_mutation_rate`.
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -10,7 +9,7 @@ use wire::{ApiKey, ErrorCode};
 use super::harness::Cluster;
 
 type Parts<'a> = &'a [(&'a str, Option<&'a str>)];
-/// A quota and its value; `None` takes it away.
+/// A quota and its value; `None` removes it.
 type Change<'a> = (&'a str, Option<f64>);
 
 fn alter(cluster: &mut Cluster, parts: Parts<'_>, changes: &[Change<'_>]) -> (ErrorCode, String) {
@@ -97,7 +96,7 @@ fn quotas_that_are_refused() {
     assert_eq!(cluster.log.records.len(), before, "all of an entity's changes or none");
 }
 
-/// Makes a topic of so many partitions; the error, and the milliseconds that the client has to wait.
+/// Creates a topic and returns the error code and the throttle time in milliseconds.
 fn create(cluster: &mut Cluster, name: &str, partitions: i32, version: i16) -> (ErrorCode, i32) {
     let topic = create_topics_request::CreatableTopic {
         name: name.into(),
@@ -116,7 +115,7 @@ fn create(cluster: &mut Cluster, name: &str, partitions: i32, version: i16) -> (
     })
 }
 
-/// The client may make or delete a partition each second.
+/// Returns a cluster whose client may create or delete one partition per second.
 fn limited() -> Cluster {
     let mut cluster = Cluster::with_brokers(1, &[]);
     let billing: Parts<'_> = &[("client-id", Some("billing"))];

@@ -1,5 +1,5 @@
-//! Whatever happens in whatever order: the invariants hold after each call (the harness checks them), what is committed
-//! is what the controller thought (so does it), epochs only grow, and a snapshot says the same as the log.
+//! Random sequences of operations. The harness checks the invariants after each call, and that the committed
+//! image matches the controller's. The test checks that epochs only grow and that a snapshot equals the log.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -33,7 +33,7 @@ fn step(cluster: &mut Cluster, dice: &mut Dice) {
         2..=4 if fenced => {
             let previous = cluster.broker_epochs.get(&broker).copied().unwrap_or(-1);
             let clean = dice.roll(2) == 0;
-            // While its session lives it is told to wait.
+            // The registration is rejected while the old session is valid.
             if cluster.register(broker, if clean { previous } else { -1 }).is_ok() {
                 cluster.beat(broker, |_| {});
             }
@@ -107,7 +107,7 @@ fn nothing_breaks_the_invariants() {
         assert_eq!(again.to_records(), records, "seed {seed}");
         assert_eq!(again.topics, cluster.committed.topics, "seed {seed}");
 
-        // Another controller takes over from what is committed.
+        // Another controller takes over from the committed state.
         cluster.resign();
         cluster.activate(2);
         cluster.pass(20_000);

@@ -1,4 +1,5 @@
-//! Topics are made, deleted and grow; elections. The texts are those that Apache Kafka 4.3.1 printed.
+//! Topic creation, deletion and expansion, and elections. The expected messages were captured from Apache
+//! Kafka 4.3.1.
 
 use alloc::string::{String, ToString};
 use alloc::vec;
@@ -172,7 +173,7 @@ fn too_many_partitions_for_one_request() {
     let policy = ErrorCode::POLICY_VIOLATION;
     let too_many = "Excessively large number of partitions per request.";
     assert_eq!(fails(&mut cluster, sized("many", 10_001, 1)), (policy, too_many.into()));
-    // The record of the topic is one more.
+    // The TopicRecord counts as one more record.
     let too_large = "Unable to perform excessively large batch operation.";
     assert_eq!(fails(&mut cluster, sized("many", 10_000, 1)), (policy, too_large.into()));
     cluster.topic("orders", &[&[1]], "");
@@ -248,7 +249,7 @@ fn topics_are_deleted_by_name_and_by_id() {
     let same = delete(&mut cluster, &[(None, same), (Some("c.d"), Uuid::ZERO)]);
     assert_eq!(same[0].0, ErrorCode::NONE);
     assert_eq!(same[1].1, "The provided topic name maps to an ID that was already supplied.");
-    // A name that collided with it is free now.
+    // The name that collided with it is now available.
     cluster.topic("c_d", &[&[1]], "");
     assert!(cluster.committed.configs.topic_value("c_d", "retention.ms").is_none());
 }
@@ -349,7 +350,7 @@ fn unclean_elections_by_request_by_config_and_by_timer() {
         cluster.kill(1);
         cluster
     };
-    // By request, whatever the configuration says.
+    // On request, regardless of the configuration.
     let mut cluster = leaderless("");
     assert_eq!(elect(&mut cluster, 1, Some(&[0])), [(0, ErrorCode::ELIGIBLE_LEADERS_NOT_AVAILABLE)]);
     cluster.start(2);
@@ -364,7 +365,7 @@ fn unclean_elections_by_request_by_config_and_by_timer() {
     cluster.start(2);
     assert_eq!(cluster.show("t", 0), "leader 2 epoch 2 isr [2] elr [] last []");
 
-    // Switched on later: within five minutes.
+    // Enabled later: within five minutes.
     let mut cluster = leaderless("");
     cluster.start(2);
     cluster.set("t", "unclean.leader.election.enable", "true");

@@ -1,4 +1,4 @@
-//! What members of classic groups are answered, and what listeners are told of them.
+//! Responses to members of classic groups, and the events emitted about them.
 
 use alloc::borrow::Cow;
 use alloc::sync::Arc;
@@ -36,7 +36,8 @@ pub(super) fn tell_left(cx: &mut Cx<'_, '_>, group: &Classic, member: &Member, w
     });
 }
 
-/// What a classic consumer's assignment says; other protocols' assignments are their own affair.
+/// Decodes a classic consumer's assignment. Assignments of other protocol types are opaque and yield no
+/// partitions.
 fn assigned(group: &Classic, assignment: &Bytes) -> Vec<TopicPartition> {
     use wire::records::ConsumerProtocolAssignment;
     if group.protocol_type.as_deref() != Some("consumer") || assignment.is_empty() {
@@ -60,7 +61,7 @@ pub(super) fn tell_assignments(cx: &mut Cx<'_, '_>, group: &Classic) {
     cx.event(|| Event::GroupAssigned { group: group.id.clone(), generation, members: members() });
 }
 
-/// What each member has.
+/// Returns the partitions assigned to each member.
 pub(super) fn assignments(group: &Classic) -> Vec<GroupAssignment> {
     let of_member = |m: &Member| GroupAssignment {
         member: m.id.clone(),
@@ -132,7 +133,7 @@ pub(super) fn respond_sync(
     cx.respond(token, &response);
 }
 
-/// Nobody is a member of a group that is not there.
+/// Responds to LeaveGroup for a group that does not exist: every member is unknown.
 pub(super) fn respond_left_unknown(
     cx: &mut Cx<'_, '_>,
     token: RequestToken,

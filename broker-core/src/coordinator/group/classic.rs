@@ -1,7 +1,7 @@
-//! The state of a classic group: members, generations, and the two phases of a rebalance.
+//! State of a classic group: members, generations, and the two phases of a rebalance.
 //!
-//! Follows Kafka's `ClassicGroup`. This file has the state and the questions that can be asked of it; what a request
-//! or a timer does to it is in `membership`.
+//! Follows Kafka's `ClassicGroup`. This file holds the state and its queries; `membership` handles requests
+//! and timers.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -18,20 +18,20 @@ use crate::net::RequestToken;
 /// The state of a classic group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {
-    /// No members; perhaps offsets.
+    /// No members, but there may be offsets.
     Empty,
-    /// Members are asked to join.
+    /// Waiting for the members to join.
     PreparingRebalance,
-    /// All have joined; the leader's assignment is awaited.
+    /// All members have joined; waiting for the leader's assignment.
     CompletingRebalance,
-    /// Everybody has an assignment.
+    /// Every member has an assignment.
     Stable,
-    /// Gone.
+    /// Deleted.
     Dead,
 }
 
 impl State {
-    /// Kafka's name.
+    /// Returns Kafka's name of the state.
     pub fn name(self) -> &'static str {
         match self {
             State::Empty => "Empty",
@@ -42,7 +42,7 @@ impl State {
         }
     }
 
-    /// From where it may be reached (`ClassicGroupState.validPreviousStates`).
+    /// Returns true if this state may be entered from `from` (`ClassicGroupState.validPreviousStates`).
     pub fn may_follow(self, from: State) -> bool {
         match self {
             State::Empty => from == State::PreparingRebalance,
@@ -59,34 +59,30 @@ impl State {
 /// A member of a classic group.
 #[derive(Clone, Debug)]
 pub struct Member {
-    /// Its id.
     pub id: Arc<str>,
-    /// Its `group.instance.id`.
+    /// `group.instance.id`.
     pub instance: Option<Arc<str>>,
-    /// Its `client.id`.
     pub client_id: Arc<str>,
-    /// Its address, with a slash before it as Java writes it.
+    /// Client address, with a leading slash as Java formats it.
     pub client_host: Arc<str>,
-    /// How long it may take to join again, in milliseconds.
     pub rebalance_timeout_ms: i32,
-    /// How long it may be silent, in milliseconds.
     pub session_timeout_ms: i32,
-    /// The assignors that it knows, the best first, with what it tells their leader.
+    /// Supported assignors in order of preference, each with its metadata for the leader.
     pub protocols: Vec<(Arc<str>, Bytes)>,
-    /// What the leader gave it.
+    /// Assignment from the group leader.
     pub assignment: Bytes,
-    /// Its JoinGroup that waits.
+    /// The member's parked JoinGroup request.
     pub joining: Option<RequestToken>,
-    /// Its SyncGroup that waits.
+    /// The member's parked SyncGroup request.
     pub syncing: Option<RequestToken>,
-    /// It has not seen the end of a rebalance yet.
+    /// True until the member has completed its first rebalance.
     pub is_new: bool,
-    /// When it is removed unless it is heard of.
+    /// Session deadline: the member is removed unless it makes contact before then.
     pub session_until: Instant,
 }
 
 impl Member {
-    /// What it tells the leader under an assignor.
+    /// Returns the member's metadata for an assignor, or empty bytes.
     pub fn metadata(&self, protocol: &str) -> Bytes {
         self.protocols
             .iter()
@@ -94,63 +90,58 @@ impl Member {
             .map_or_else(Bytes::new, |(_, m)| m.clone())
     }
 
-    /// Whether it would join with exactly these protocols.
+    /// Returns true if the member joined with exactly these protocols.
     pub fn matches(&self, protocols: &[(Arc<str>, Bytes)]) -> bool {
         self.protocols == protocols
     }
 
-    /// Whether the coordinator waits for it, and not the other way round.
+    /// Returns true if the member has a parked JoinGroup or SyncGroup request.
     pub fn is_parked(&self) -> bool {
         self.joining.is_some() || self.syncing.is_some()
     }
 }
 
-/// How the first rebalance of a group waits for more members.
+/// Delay of a group's first rebalance, which waits for more members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct InitialDelay {
-    /// What is left of the time that it may be made longer.
+    /// Time by which the delay may still be extended.
     pub remaining: Nanos,
-    /// Somebody came since it was made longer last.
+    /// True if a member has joined since the last extension.
     pub new_member: bool,
 }
 
-/// A classic group.
 #[derive(Clone, Debug)]
 pub struct Classic {
-    /// Its id.
     pub id: Arc<str>,
-    /// Its state.
     pub state: State,
-    /// Since when, in milliseconds of wall clock.
+    /// Wall-clock time of the last state change, in milliseconds.
     pub since_ms: i64,
-    /// Counts its rebalances.
+    /// Incremented by each rebalance.
     pub generation: i32,
     /// `consumer`, `connect`, …
     pub protocol_type: Option<Arc<str>>,
     /// The assignor of this generation.
     pub protocol: Option<Arc<str>>,
-    /// The member who assigns.
+    /// The member that computes the assignment.
     pub leader: Option<Arc<str>>,
-    /// By id.
     pub members: SortedMap<Arc<str>, Member>,
-    /// Members with a `group.instance.id`: their present member id.
+    /// Current member id of each `group.instance.id`.
     pub statics: SortedMap<Arc<str>, Arc<str>>,
-    /// Ids that were given away and not used yet, with their ends.
+    /// Member ids that were issued but not used yet, with their expiry times.
     pub pending_joins: SortedMap<Arc<str>, Instant>,
-    /// Members that have not asked for their assignment yet.
+    /// Members that have not sent SyncGroup yet.
     pub pending_syncs: SortedSet<Arc<str>>,
-    /// When the phase of the rebalance ends.
+    /// Deadline of the current rebalance phase.
     pub phase_until: Option<Instant>,
     /// Set while the first rebalance waits for more members.
     pub initial: Option<InitialDelay>,
-    /// Not later than the soonest thing to do.
+    /// Lower bound on the group's next deadline.
     pub due: Option<Instant>,
-    /// The order in which members came: the first who joined leads.
+    /// Members in join order. The first one becomes the leader.
     pub arrivals: Vec<Arc<str>>,
 }
 
 impl Classic {
-    /// A group without members.
     pub fn new(id: Arc<str>, now_ms: i64) -> Classic {
         Classic {
             id,
@@ -171,23 +162,23 @@ impl Classic {
         }
     }
 
-    /// Whether a rebalance may begin.
+    /// Returns true if a rebalance may start.
     pub fn can_rebalance(&self) -> bool {
         matches!(self.state, State::Empty | State::CompletingRebalance | State::Stable)
     }
 
-    /// Whether nobody is missing in the first phase.
+    /// Returns true if all known and pending members have sent JoinGroup.
     pub fn all_joined(&self) -> bool {
         self.pending_joins.is_empty() && self.members.values().all(|m| m.joining.is_some())
     }
 
-    /// The longest time that a member may take to join again.
+    /// Returns the largest rebalance timeout of all members.
     pub fn rebalance_timeout(&self) -> Nanos {
         let ms = self.members.values().map(|m| m.rebalance_timeout_ms.max(0)).max().unwrap_or(0);
         Nanos::from_millis(ms as u64)
     }
 
-    /// Whether somebody with these protocols may be a member.
+    /// Returns true if a member with these protocols is compatible with the group.
     pub fn supports(&self, protocol_type: &str, protocols: &[(Arc<str>, Bytes)]) -> bool {
         if self.state == State::Empty {
             return !protocol_type.is_empty() && !protocols.is_empty();
@@ -196,14 +187,14 @@ impl Classic {
             && protocols.iter().any(|(name, _)| self.all_support(name, None))
     }
 
-    /// Whether all members, but for one, know an assignor.
+    /// Returns true if all members other than `except` support an assignor.
     pub fn all_support(&self, protocol: &str, except: Option<&str>) -> bool {
         (self.members.values())
             .filter(|m| Some(&*m.id) != except)
             .all(|m| m.protocols.iter().any(|(name, _)| **name == *protocol))
     }
 
-    /// The assignor that most members like best, of those that all know.
+    /// Returns the assignor that most members prefer among those that all support.
     pub fn select_protocol(&self) -> Option<Arc<str>> {
         let mut votes: SortedMap<&Arc<str>, usize> = SortedMap::new();
         for member in self.members.values() {
@@ -215,7 +206,7 @@ impl Classic {
         votes.into_iter().find(|(_, n)| *n == most).map(|(name, _)| name.clone())
     }
 
-    /// The topics to which members have subscribed; `None` if that cannot be known.
+    /// Returns the subscribed topics, or `None` if they cannot be determined.
     pub fn subscribed_topics(&self) -> Option<SortedSet<Arc<str>>> {
         if self.protocol_type.as_deref() != Some("consumer") {
             return None;
@@ -233,12 +224,12 @@ impl Classic {
         Some(topics)
     }
 
-    /// Whether a topic is one that members have subscribed to.
+    /// Returns true if any member subscribes to `topic`.
     pub fn is_subscribed_to(&self, topic: &str) -> bool {
         self.subscribed_topics().is_some_and(|topics| topics.contains(topic))
     }
 
-    /// Whether a request comes from a member, and from its present incarnation.
+    /// Checks that a request comes from a member and, if it is static, from its current incarnation.
     pub fn check_member(&self, member: &str, instance: Option<&str>) -> Result<(), ErrorCode> {
         if let Some(instance) = instance {
             return match self.statics.get(instance) {
@@ -250,7 +241,7 @@ impl Classic {
         if self.members.contains_key(member) { Ok(()) } else { Err(ErrorCode::UNKNOWN_MEMBER_ID) }
     }
 
-    /// Whether offsets may be committed by whoever asks so.
+    /// Checks whether this member may commit offsets in this generation.
     pub fn check_commit(
         &self,
         member: &str,
@@ -261,7 +252,7 @@ impl Classic {
         if self.state == State::Dead {
             return Err(ErrorCode::COORDINATOR_NOT_AVAILABLE);
         }
-        // Who does not take part in the group's management may commit while nobody does.
+        // A client that does not use group management may commit while the group is empty.
         if generation < 0 && self.state == State::Empty {
             return Ok(());
         }
@@ -273,14 +264,15 @@ impl Classic {
         } else if !transactional && self.state != State::Empty {
             return Err(ErrorCode::UNKNOWN_MEMBER_ID);
         }
-        // Without a transaction nobody in the second phase knows what is theirs.
+        // In the second phase members do not know their assignment yet, so only transactional commits are
+        // allowed.
         if !transactional && self.state == State::CompletingRebalance {
             return Err(ErrorCode::REBALANCE_IN_PROGRESS);
         }
         Ok(())
     }
 
-    /// Adds a member; the first one decides what kind of group it is.
+    /// Adds a member. The first one determines the group's protocol type.
     pub fn add(&mut self, member: Member, protocol_type: &str) {
         if self.members.is_empty() {
             self.protocol_type = Some(Arc::from(protocol_type));
@@ -296,7 +288,7 @@ impl Classic {
         self.members.insert(member.id.clone(), member);
     }
 
-    /// Takes a member out; another one leads if it did.
+    /// Removes a member, and picks a new leader if necessary.
     pub fn remove(&mut self, id: &str) -> Option<Member> {
         let member = self.members.remove(id)?;
         self.pending_syncs.remove(id);
@@ -312,7 +304,8 @@ impl Classic {
         Some(member)
     }
 
-    /// Lets somebody who has joined lead if the leader has not. Whether somebody leads.
+    /// Replaces the leader with a member that has rejoined, if the leader has not. Returns true if the leader
+    /// has rejoined or was replaced.
     pub fn elect_joined_leader(&mut self) -> bool {
         let joined = |id: &Arc<str>| self.members.get(id).is_some_and(|m| m.joining.is_some());
         if self.leader.as_ref().is_some_and(joined) {
@@ -327,18 +320,18 @@ impl Classic {
         }
     }
 
-    /// Keeps in mind that something is to be done then.
+    /// Moves the group's deadline to `at` if that is earlier.
     pub fn arm(&mut self, at: Instant) {
         self.due = Some(self.due.map_or(at, |due| due.min(at)));
     }
 
-    /// What is to be done next, exactly.
+    /// Computes the exact next deadline.
     pub fn next_due(&self) -> Option<Instant> {
         let sessions = self.members.values().filter(|m| !m.is_parked() || m.is_new).map(|m| m.session_until);
         sessions.chain(self.pending_joins.values().copied()).chain(self.phase_until).min()
     }
 
-    /// A member is there: its session begins anew.
+    /// Restarts a member's session timeout.
     pub fn heard_of(&mut self, member: &str, now: Instant) {
         if let Some(member) = self.members.get_mut(member) {
             member.session_until = now + Nanos::from_millis(member.session_timeout_ms.max(0) as u64);
@@ -347,15 +340,15 @@ impl Classic {
         }
     }
 
-    /// Panics where what is known of the group contradicts itself: no client can cause that, only a bug.
+    /// Panics if the group's state is inconsistent, which only a bug can cause, never a client.
     pub fn check_invariants(&self) {
         let (id, state) = (&self.id, self.state);
         let is_member = |member: &Arc<str>| self.members.contains_key(member);
-        assert!(self.leader.as_ref().is_none_or(is_member), "{id}: a member leads");
-        assert!(self.pending_syncs.iter().all(is_member), "{id}: only members are awaited");
-        assert!(self.arrivals.iter().all(is_member), "{id}: who has left is not next to lead");
-        assert!(self.statics.values().all(is_member), "{id}: an instance stands for a member");
-        assert!(state != State::Empty || self.members.is_empty(), "{id}: an empty group has no members");
+        assert!(self.leader.as_ref().is_none_or(is_member), "{id}: the leader must be a member");
+        assert!(self.pending_syncs.iter().all(is_member), "{id}: pending syncs must be members");
+        assert!(self.arrivals.iter().all(is_member), "{id}: the join order must list only members");
+        assert!(self.statics.values().all(is_member), "{id}: every instance id must map to a member");
+        assert!(state != State::Empty || self.members.is_empty(), "{id}: an Empty group must have no members");
         for member in self.members.values() {
             let (joins, syncs) = (member.joining.is_some(), member.syncing.is_some());
             assert!(!joins || state == State::PreparingRebalance, "{id}: {} joins in {state:?}", member.id);

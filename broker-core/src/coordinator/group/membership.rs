@@ -1,8 +1,8 @@
-//! The classic groups of a partition: their requests (JoinGroup, SyncGroup, Heartbeat, LeaveGroup) and the ends of
-//! sessions and phases find their group here, and get their answers. What happens to the group is `rebalance`'s.
+//! The classic groups of one partition. Routes JoinGroup, SyncGroup, Heartbeat, LeaveGroup and timeouts to
+//! their group and sends the responses; `rebalance` implements the state changes.
 //!
-//! Follows the classic part of Kafka's `GroupMetadataManager`. A rebalance has two phases: until all members have
-//! joined (or their time is up), and until the leader's assignment lies in the log.
+//! Follows the classic part of Kafka's `GroupMetadataManager`. A rebalance has two phases: the first lasts
+//! until all members have joined or timed out, the second until the leader's assignment is in the log.
 
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
@@ -25,49 +25,44 @@ use super::rebalance::{self, Join};
 use crate::event::Event;
 use crate::net::RequestToken;
 
-/// Who sends a request, as the frame around it says.
+/// The sender of a request, from its header and connection.
 #[derive(Clone, Copy, Debug)]
 pub struct Sender<'a> {
-    /// To answer it with.
     pub token: RequestToken,
-    /// The `client.id`.
     pub client_id: &'a str,
-    /// The address.
     pub host: &'a str,
 }
 
-/// The classic groups of a partition of `__consumer_offsets`.
+/// The classic groups of one `__consumer_offsets` partition.
 #[derive(Clone, Debug, Default)]
 pub struct ClassicGroups {
     groups: BTreeMap<Arc<str>, Classic>,
-    /// Not later than the soonest deadline of all groups.
+    /// Lower bound on the earliest deadline of all groups.
     due: Option<Instant>,
 }
 
 impl ClassicGroups {
-    // --- looking
+    // --- queries
 
-    /// A group.
     pub fn get(&self, group: &str) -> Option<&Classic> {
         self.groups.get(group)
     }
 
-    /// All groups, ordered.
+    /// Iterates over the groups in id order.
     pub fn iter(&self) -> impl Iterator<Item = &Classic> {
         self.groups.values()
     }
 
-    /// A group, for changing.
     pub fn get_mut(&mut self, group: &str) -> Option<&mut Classic> {
         self.groups.get_mut(group)
     }
 
-    /// Takes a group out: it was deleted, or is another kind of group from now on.
+    /// Removes a group that was deleted or upgraded.
     pub fn remove(&mut self, group: &str) -> Option<Classic> {
         self.groups.remove(group)
     }
 
-    /// Puts a group in: it was another kind of group before.
+    /// Inserts a group that was downgraded.
     pub fn insert(&mut self, group: Classic) {
         if let Some(at) = group.next_due() {
             self.arm(at);
@@ -75,14 +70,13 @@ impl ClassicGroups {
         self.groups.insert(group.id.clone(), group);
     }
 
-    /// The group, made if it is not there.
     pub fn get_or_create(&mut self, cx: &mut Cx<'_, '_>, group: &str) -> &mut Classic {
         if !self.groups.contains_key(group) {
             let id: Arc<str> = Arc::from(group);
             self.groups.insert(id.clone(), Classic::new(id.clone(), cx.now_ms()));
             cx.event(|| Event::GroupStateChanged { group: id, from: None, to: "Empty", generation: 0 });
         }
-        self.groups.get_mut(group).expect("it was just made")
+        self.groups.get_mut(group).expect("the group was inserted above")
     }
 
     fn arm(&mut self, at: Instant) {
@@ -126,7 +120,8 @@ impl ClassicGroups {
                 let is_new = !self.groups.contains_key(group);
                 let group = self.get_or_create(cx, group);
                 if is_new {
-                    // Who takes over before the first assignment knows of it.
+                    // Persist the group, so that a coordinator that takes over before the first assignment
+                    // knows it.
                     rebalance::store_empty(cx, group);
                 }
                 group
@@ -147,7 +142,7 @@ impl ClassicGroups {
         self.rearm(&request.group_id);
     }
 
-    /// The leader's assignment is in the log, or could not be written.
+    /// Completes the write of the leader's assignment.
     pub fn assignment_stored(
         &mut self,
         cx: &mut Cx<'_, '_>,
@@ -164,7 +159,7 @@ impl ClassicGroups {
 
     // --- Heartbeat, LeaveGroup
 
-    /// Heartbeat (12): its answer.
+    /// Handles Heartbeat (12) and returns its error code.
     pub fn heartbeat(&mut self, cx: &mut Cx<'_, '_>, request: &HeartbeatRequest<'_>) -> ErrorCode {
         let Some(group) = self.groups.get_mut(&*request.group_id) else {
             return ErrorCode::UNKNOWN_MEMBER_ID;
@@ -186,7 +181,7 @@ impl ClassicGroups {
         }
     }
 
-    /// A member has committed offsets: as good as a heartbeat.
+    /// Renews a member's session after an offset commit, which counts as a heartbeat.
     pub fn heard_of(&mut self, cx: &Cx<'_, '_>, group: &str, member: &str) {
         if let Some(group) = self.groups.get_mut(group) {
             group.heard_of(member, cx.now());
@@ -228,12 +223,12 @@ impl ClassicGroups {
 
     // --- timers, loading
 
-    /// Not later than when [`ClassicGroups::on_timer`] has something to do.
+    /// Returns a lower bound on the next time to call [`ClassicGroups::on_timer`].
     pub fn deadline(&self) -> Option<Instant> {
         self.due
     }
 
-    /// Ends what has lasted too long.
+    /// Expires sessions, pending member ids and rebalance phases.
     pub fn on_timer(&mut self, cx: &mut Cx<'_, '_>) {
         let now = cx.now();
         self.due = None;
@@ -288,7 +283,7 @@ impl ClassicGroups {
         self.groups.insert(group.id.clone(), group);
     }
 
-    /// All is replayed: members have their session's time from now on.
+    /// Starts all members' session timers once loading is complete.
     pub fn loaded(&mut self, cx: &mut Cx<'_, '_>) {
         let now = cx.now();
         for group in self.groups.values_mut() {
@@ -301,7 +296,7 @@ impl ClassicGroups {
         self.due = self.groups.values().filter_map(|g| g.due).min();
     }
 
-    /// Another broker coordinates from now on: whoever waits looks for it.
+    /// Fails all parked requests with NOT_COORDINATOR after losing the partition.
     pub fn unload(&mut self, cx: &mut Cx<'_, '_>) {
         let groups: Vec<Arc<str>> = self.groups.keys().cloned().collect();
         for group in groups {
@@ -309,7 +304,7 @@ impl ClassicGroups {
         }
     }
 
-    /// Whoever waits in a group is told this.
+    /// Fails all parked requests of a group with `error`.
     pub fn answer_all(&mut self, cx: &mut Cx<'_, '_>, group: &str, error: ErrorCode) {
         let Some(group) = self.groups.get_mut(group) else { return };
         for member in group.members.values_mut() {
@@ -322,7 +317,7 @@ impl ClassicGroups {
         }
     }
 
-    /// A group was one of the consumer protocol before: its sessions begin, and perhaps a rebalance.
+    /// Starts the session timers of a downgraded group, and optionally a rebalance.
     pub fn adopted(&mut self, cx: &mut Cx<'_, '_>, group: &str, rebalance: bool) {
         let now = cx.now();
         let Some(group) = self.groups.get_mut(group) else { return };
@@ -337,7 +332,7 @@ impl ClassicGroups {
         self.rearm(&id);
     }
 
-    /// A static member that came back was written down, or not.
+    /// Completes the write for a static member that rejoined.
     pub fn static_stored(
         &mut self,
         cx: &mut Cx<'_, '_>,
@@ -355,7 +350,8 @@ impl ClassicGroups {
         let is_leader = group.leader.as_deref() == Some(member);
         let leader = group.leader.clone().unwrap_or_default();
         let skip_assignment = token.version >= 9 && is_leader;
-        // Who knows no skip_assignment must not take itself for the leader: it would assign.
+        // Before version 9 there is no skip_assignment, so the member must not see itself as the leader or it
+        // would assign.
         let leader: &str = if is_leader && token.version < 9 { "" } else { &leader };
         respond_joined(cx, group, token, member, leader, skip_assignment);
     }

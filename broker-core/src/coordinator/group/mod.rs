@@ -1,9 +1,9 @@
 //! The group coordinator: consumer groups and their offsets, in `__consumer_offsets`.
 //!
-//! [`GroupCoordinator`] takes requests and finds the shard that a group belongs to; [`GroupShard`] is what lies in one
-//! partition: committed offsets ([`offsets`]), the groups of the classic protocol ([`membership`], [`classic`]) and those
-//! of the consumer protocol ([`consumer`]).
-//! Follows Kafka's `GroupCoordinatorService` and `GroupCoordinatorShard`.
+//! [`GroupCoordinator`] routes each request to its group's shard. A [`GroupShard`] is the state of one
+//! partition: committed offsets ([`offsets`]), classic groups ([`membership`], [`classic`]) and
+//! consumer-protocol groups ([`consumer`]). Follows Kafka's `GroupCoordinatorService` and
+//! `GroupCoordinatorShard`.
 
 mod answers;
 pub mod classic;
@@ -41,76 +41,63 @@ use offsets::{OffsetKey, OffsetWriter, Offsets, push_tombstone};
 
 type Cx<'c, 'n> = ShardCx<'c, 'n, Later>;
 
-/// What waits for a write of a group's partition.
+/// Continuation of a write to a `__consumer_offsets` partition.
 #[derive(Clone, Debug)]
 pub enum Later {
-    /// The answer to an OffsetCommit or TxnOffsetCommit.
+    /// The response to an OffsetCommit or TxnOffsetCommit.
     Committed(alloc::boxed::Box<PendingCommit>),
-    /// The answer to an OffsetFetch that wants stable offsets only.
+    /// The response to an OffsetFetch that requires stable offsets.
     Fetched(alloc::boxed::Box<PendingFetch>),
     /// The leader's assignment of a classic group.
     AssignmentStored {
-        /// The group.
         group: Arc<str>,
-        /// Its generation.
         generation: i32,
-        /// What each member gets.
         assignments: SortedMap<Arc<str>, Bytes>,
     },
-    /// A static member that came back.
+    /// A static member that rejoined.
     StaticStored {
-        /// The group.
         group: Arc<str>,
         /// The member's new id.
         member: Arc<str>,
-        /// Its JoinGroup.
         token: RequestToken,
     },
     /// A group without members.
     EmptyStored {
-        /// The group.
         group: Arc<str>,
     },
-    /// The answer to an OffsetDelete, encoded by partition.
+    /// The response to an OffsetDelete.
     Deleted {
-        /// The request.
         token: RequestToken,
-        /// The group.
         group: Arc<str>,
-        /// What is answered for each partition.
+        /// Error code of each partition.
         results: Vec<(TopicPartition, ErrorCode)>,
     },
     /// One group of a DeleteGroups.
     GroupDeleted {
-        /// Which DeleteGroups of the coordinator.
+        /// Id of the DeleteGroups request in the coordinator.
         request: u64,
-        /// The group.
         group: Arc<str>,
     },
-    /// Offsets that expired.
+    /// A write that no request waits for, such as the removal of expired offsets.
     Expired,
-    /// A group of the consumer protocol.
+    /// A write to a consumer-protocol group.
     Consumer(alloc::boxed::Box<consumer::Pending>),
 }
 
-/// What lies in one partition of `__consumer_offsets`.
+/// State of one `__consumer_offsets` partition.
 #[derive(Clone, Debug)]
 pub struct GroupShard {
-    /// Committed offsets.
     pub offsets: Offsets,
-    /// Classic groups.
     pub classic: ClassicGroups,
-    /// Groups of the consumer protocol.
     pub consumer: consumer::ConsumerGroups,
     loaded: bool,
     expire_at: Option<Instant>,
-    /// Answers that are not a shard's to give.
+    /// DeleteGroups results for the coordinator to collect, since one request can span shards.
     ended: Vec<Ended>,
-    /// Bugs that are switched on.
     mutants: Mutants,
 }
 
-/// One group of a DeleteGroups has ended.
+/// Result of deleting one group of a DeleteGroups request.
 #[derive(Clone, Debug)]
 struct Ended {
     request: u64,
@@ -137,8 +124,8 @@ impl Shard for GroupShard {
         };
         match (&key, &value) {
             (GroupKey::GroupMetadata(key), None) => self.classic.replay(key, None),
-            // A group that this coordinator changes itself is ahead of its record.
-            // (A group of the consumer protocol that becomes a classic one is not here before.)
+            // A group that this coordinator modifies is ahead of its record. A group that is being downgraded
+            // is not among the classic groups yet, so its record is replayed.
             (GroupKey::GroupMetadata(key), Some(_))
                 if self.loaded && self.classic.get(&key.group).is_some() => {}
             (GroupKey::GroupMetadata(key), Some(GroupValue::GroupMetadata(value))) => {
@@ -161,7 +148,7 @@ impl Shard for GroupShard {
 
     fn loaded(&mut self, cx: &mut ShardCx<'_, '_, Later>) {
         self.loaded = true;
-        // Offsets without a group are those of consumers that manage their partitions themselves.
+        // Offsets without a group belong to consumers that use manual assignment.
         let groups: Vec<Arc<str>> = self.offsets.groups().cloned().collect();
         for group in groups.iter().filter(|group| self.consumer.get(group).is_none()) {
             self.classic.get_or_create(cx, group);
@@ -267,7 +254,7 @@ impl GroupShard {
         }
     }
 
-    /// Offsets of groups that nobody uses go after `offsets.retention.minutes` (KIP-211).
+    /// Removes unused offsets after `offsets.retention.minutes` (KIP-211), and empty groups without offsets.
     fn expire(&mut self, cx: &mut ShardCx<'_, '_, Later>) {
         let retention_ms = cx.ctx.config.static_number("offsets.retention.minutes") * 60_000;
         let now_ms = cx.now_ms();
@@ -308,19 +295,19 @@ impl GroupShard {
             .collect()
     }
 
-    /// Since when an offset is of no use to its group, in milliseconds of wall clock; `None` while it is
-    /// (`offsetExpirationCondition`).
+    /// Returns the wall-clock time in milliseconds from which an offset's retention counts, or `None` while
+    /// the group uses it (`offsetExpirationCondition`).
     fn unused_since(&self, group: &str, topic: &str, committed: &offsets::Committed) -> Option<i64> {
         let committed_at = committed.commit_timestamp;
         if let Some(group) = self.consumer.get(group) {
             return (!group.is_subscribed_to(topic)).then_some(committed_at);
         }
-        // Somebody who manages partitions alone has a group without a protocol.
+        // Consumers that use manual assignment have a group without a protocol type.
         let Some(group) = self.classic.get(group).filter(|g| g.protocol_type.is_some()) else {
             return Some(committed_at);
         };
         match group.state {
-            // Since the group is empty, whatever an administrator has written since.
+            // Count from when the group became empty, regardless of later commits by an administrator.
             classic::State::Empty if group.since_ms >= 0 => Some(group.since_ms),
             classic::State::Empty => Some(committed_at),
             classic::State::Stable => {
@@ -331,8 +318,8 @@ impl GroupShard {
         }
     }
 
-    /// The offsets of topics that are gone go with them, those of transactions that are open as well; what was committed
-    /// for the next topic of the same name stays.
+    /// Removes the offsets of deleted topics, including those in open transactions. Offsets committed for a
+    /// recreated topic of the same name are kept.
     fn topics_deleted(&mut self, cx: &mut ShardCx<'_, '_, Later>, deleted: &[(Arc<str>, Uuid)]) {
         let is_of = |topic: &Arc<str>, committed: &offsets::Committed| {
             deleted.iter().any(|(name, id)| name == topic && !committed.is_of_another_topic(*id))
@@ -367,7 +354,7 @@ impl GroupShard {
         cx.write(records, later);
     }
 
-    /// Tombstones for all that is known of a group.
+    /// Writes tombstones for a group and all its offsets.
     fn delete_group(&mut self, cx: &mut ShardCx<'_, '_, Later>, group: &Arc<str>, later: Later) {
         let mut records = cx.records();
         let mut writer = OffsetWriter::default();
@@ -381,22 +368,21 @@ impl GroupShard {
             return cx.write(records, later);
         }
         let key = wire::records::GroupMetadataKey { group: String::from(&**group) };
-        let key = GroupKey::GroupMetadata(key).encode().expect("the name of a group fits into a record");
+        let key = GroupKey::GroupMetadata(key).encode().expect("a group id fits in a record key");
         records.push(&key, None);
         cx.write(records, later);
     }
 }
 
-/// A group, for people and checkers.
+/// Snapshot of a group, for display and for checkers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupView {
-    /// Kafka's name of its state.
+    /// Kafka's name of the group state.
     pub state: &'static str,
-    /// The generation.
     pub generation: i32,
-    /// Its members, with what each was given.
+    /// The members with their assignments.
     pub members: Vec<GroupAssignment>,
-    /// The committed offsets, each the next to be read.
+    /// Committed offsets: the next offset to read in each partition.
     pub committed: SortedMap<TopicPartition, i64>,
 }
 
@@ -411,7 +397,7 @@ pub struct GroupCoordinator {
 }
 
 impl GroupCoordinator {
-    /// A coordinator that leads nothing yet.
+    /// Creates a coordinator that leads no partition yet.
     pub fn new(config: &NodeConfig) -> GroupCoordinator {
         let timeout = Nanos::from_millis(config.static_number("offsets.commit.timeout.ms").max(1) as u64);
         let compression = match config.static_number("offsets.topic.compression.codec") {
@@ -430,7 +416,8 @@ impl GroupCoordinator {
         }
     }
 
-    /// A group of a partition that is led here, with the coordinator's epoch; one that nobody knows is `Dead`.
+    /// Returns the coordinator epoch and a snapshot of a group, if this broker leads `partition`. An unknown
+    /// group is reported as `Dead`.
     pub fn group(&self, image: &MetadataImage, partition: i32, id: &str) -> Option<(i32, GroupView)> {
         let (epoch, shard) = (self.runtime.epoch(partition)?, self.runtime.shard(partition)?);
         if let Some(known) = shard.consumer.get(id) {
@@ -452,14 +439,13 @@ impl GroupCoordinator {
         Some((epoch, view))
     }
 
-    /// The shards, for looking.
+    /// Returns the runtime, for inspecting the shards.
     pub fn runtime(&self) -> &Runtime<GroupShard> {
         &self.runtime
     }
 
-    /// Takes what the replicas have to tell: partitions of `__consumer_offsets` that this broker leads now, or does not
-    /// lead any more, or whose writes are committed; transactions of offsets that are verified, or have ended. Whether
-    /// there was anything.
+    /// Processes pending signals from the replicas: leadership changes and commits of `__consumer_offsets`
+    /// partitions, transaction verifications, and transaction markers. Returns true if there were any.
     pub fn advance(&mut self, parts: &mut Parts<'_, '_>) -> bool {
         if !parts.replicas.has_group_news() {
             return false;
@@ -470,7 +456,8 @@ impl GroupCoordinator {
         if self.stopped || signals.is_empty() && markers.is_empty() && verified.is_empty() {
             return false;
         }
-        // A marker lies below the high watermark that follows it; and who begins to lead reads it from the log.
+        // Markers go first: a marker is below the high watermark that follows it, and a new leader reads it
+        // from the log.
         for marker in &markers {
             let producer = (marker.producer_id, marker.producer_epoch);
             let now = parts.ctx.now.mono;
@@ -486,28 +473,26 @@ impl GroupCoordinator {
         true
     }
 
-    /// What must hold between inputs.
+    /// Checks the invariants that hold between inputs.
     pub fn check_invariants(&self) {
         self.runtime.check_invariants();
     }
 
-    /// Nothing is written any more.
+    /// Stops all further writes.
     pub fn stop(&mut self) {
         self.stopped = true;
     }
 
-    /// The metadata changed.
     pub fn on_metadata(&mut self, parts: &mut Parts<'_, '_>, delta: &ImageDelta) {
         self.runtime.on_metadata(parts, delta);
     }
 
-    /// When [`GroupCoordinator::on_timer`] has something to do, or a little before.
+    /// Returns a lower bound on the next time to call [`GroupCoordinator::on_timer`].
     #[inline]
     pub fn deadline(&self) -> Option<Instant> {
         self.runtime.deadline().filter(|_| !self.stopped)
     }
 
-    /// The deadline is here.
     pub fn on_timer(&mut self, parts: &mut Parts<'_, '_>) {
         self.runtime.on_timer(parts);
         if !self.deletions.is_empty() {

@@ -1,7 +1,7 @@
-//! Committed offsets of groups, and those that wait for the end of a transaction.
+//! Committed offsets of groups, and offsets pending in open transactions.
 //!
-//! Follows Kafka's `OffsetMetadataManager`. What a fetch tells is what is committed in the log: of each offset its
-//! newest value below the high watermark is kept beside those that are still on their way.
+//! Follows Kafka's `OffsetMetadataManager`. Fetches return only what is committed in the log, so each offset
+//! keeps its newest value below the high watermark alongside the uncommitted ones.
 
 use alloc::borrow::Cow;
 use alloc::collections::BTreeMap;
@@ -17,39 +17,40 @@ use wire::{Reader, Uuid};
 use super::super::runtime::{BatchInfo, Records};
 use crate::event::TopicPartition;
 
-/// The kind of an offset's key, in the version that Kafka 4.3 writes.
+/// Record key type of an offset, as Kafka 4.3 writes it.
 const OFFSET_KEY: i16 = 1;
 const LEGACY_OFFSET_KEY: i16 = 0;
 
-/// An offset as it was committed.
+/// A committed offset with its metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Committed {
     /// The offset of the next record to read.
     pub offset: i64,
-    /// The leader epoch of the record before it, -1 if it is not known.
+    /// Leader epoch of the last consumed record; -1 if unknown.
     pub leader_epoch: i32,
-    /// What the client put beside it.
+    /// Client-supplied metadata.
     pub metadata: Arc<str>,
-    /// When, in milliseconds of wall clock.
+    /// Wall-clock time in milliseconds.
     pub commit_timestamp: i64,
-    /// When it expires, if the client said so (versions before 5).
+    /// Explicit expiry time, which versions before 5 can set.
     pub expire_timestamp: Option<i64>,
-    /// The id of the topic, zero if it is not known.
+    /// Zero if unknown.
     pub topic_id: Uuid,
 }
 
 impl Committed {
-    /// Whether this was committed for another topic of the same name, which is gone (`isMismatchedTopicId`). Who does not
-    /// name the topic by its id is not told.
+    /// Returns true if this offset was committed for a deleted topic of the same name
+    /// (`isMismatchedTopicId`). Always false if either id is zero.
     pub fn is_of_another_topic(&self, id: Uuid) -> bool {
         !id.is_zero() && !self.topic_id.is_zero() && self.topic_id != id
     }
 }
 
-/// A value and the offset of the record that said so.
+/// Log offset of a record, and its value (`None` for a tombstone).
 type Version = (i64, Option<Committed>);
 
-/// The values of one offset: the newest committed one, and those behind it. Two are usual, while a commit is on its way.
+/// The newest committed value of one offset, followed by the uncommitted ones. There are usually two while a
+/// commit is in flight.
 #[derive(Clone, Debug, Default)]
 struct Versions(SmallVec<[Version; 2]>);
 
@@ -74,13 +75,13 @@ impl Versions {
     }
 }
 
-/// The offsets of one group: by topic and partition.
+/// One group's offsets by topic and partition.
 type GroupOffsets = SortedMap<Arc<str>, SortedMap<i32, Versions>>;
 
-/// What a transaction has committed in one group: by topic and partition.
+/// One group's offsets in an open transaction, by topic and partition.
 type PendingOffsets = SortedMap<Arc<str>, SortedMap<i32, Committed>>;
 
-/// The committed offsets of the groups of a partition of `__consumer_offsets`.
+/// The offsets of all groups in one `__consumer_offsets` partition.
 #[derive(Clone, Debug, Default)]
 pub struct Offsets {
     by_group: BTreeMap<Arc<str>, GroupOffsets>,
@@ -90,58 +91,58 @@ pub struct Offsets {
 }
 
 impl Offsets {
-    /// All below `high_watermark` is committed.
+    /// Marks everything below `high_watermark` as committed.
     pub fn committed(&mut self, high_watermark: i64) {
         self.committed_to = self.committed_to.max(high_watermark);
     }
 
-    // --- looking
+    // --- queries
 
     /// The groups that have offsets.
     pub fn groups(&self) -> impl Iterator<Item = &Arc<str>> {
         self.by_group.keys()
     }
 
-    /// The groups that have offsets, or that an open transaction gives some.
+    /// Returns the groups that have offsets, including offsets in open transactions.
     pub fn all_groups(&self) -> SortedSet<Arc<str>> {
         self.groups().chain(self.pending.values().flat_map(SortedMap::keys)).cloned().collect()
     }
 
-    /// Whether a group has any offset.
     pub fn has_offsets(&self, group: &str) -> bool {
         self.by_group.get(group).is_some_and(|topics| {
             topics.values().flat_map(SortedMap::values).any(|versions| versions.latest().is_some())
         })
     }
 
-    /// Whether a transaction that is open has offsets of a group.
+    /// Returns true if an open transaction has offsets for the group.
     pub fn has_pending(&self, group: &str) -> bool {
         self.pending.values().any(|groups| groups.contains_key(group))
     }
 
-    /// The committed offset of a partition, as others may be told of it.
+    /// Returns a partition's newest offset below the high watermark.
     pub fn stable(&self, group: &str, topic: &str, partition: i32) -> Option<&Committed> {
         self.by_group.get(group)?.get(topic)?.get(&partition)?.stable(self.committed_to)
     }
 
-    /// The newest offset of a partition, committed or not: for who is told of it once it is.
+    /// Returns a partition's newest offset, committed or not. It may only be exposed after the commit.
     pub fn newest(&self, group: &str, topic: &str, partition: i32) -> Option<&Committed> {
         self.by_group.get(group)?.get(topic)?.get(&partition)?.latest()
     }
 
-    /// Whether there is an offset of this partition that is not committed yet.
+    /// Returns true if the partition's newest offset is not below the high watermark yet.
     pub fn is_on_its_way(&self, group: &str, topic: &str, partition: i32) -> bool {
         let known = self.by_group.get(group).and_then(|topics| topics.get(topic)?.get(&partition));
         known.is_some_and(|versions| versions.0.last().is_some_and(|(at, _)| *at >= self.committed_to))
     }
 
-    /// Whether an open transaction has an offset of this partition.
+    /// Returns true if an open transaction has an offset for this partition.
     pub fn is_unstable(&self, group: &str, topic: &str, partition: i32) -> bool {
         let of = |offsets: &PendingOffsets| offsets.get(topic).is_some_and(|of| of.contains_key(&partition));
         self.pending.values().any(|groups| groups.get(group).is_some_and(of))
     }
 
-    /// All partitions of which a group has offsets, or is given some by an open transaction; ordered.
+    /// Returns, in order, the partitions for which a group has a committed offset or one in an open
+    /// transaction.
     pub fn partitions(&self, group: &str) -> Vec<(Arc<str>, i32)> {
         let mut all: SortedSet<(Arc<str>, i32)> = SortedSet::new();
         for (topic, partitions) in self.by_group.get(group).into_iter().flatten() {
@@ -157,7 +158,7 @@ impl Offsets {
         all.into_iter().collect()
     }
 
-    /// All committed offsets of a group, as others may be told of them.
+    /// Returns all of a group's offsets below the high watermark.
     pub fn all_stable(&self, group: &str) -> SortedMap<TopicPartition, i64> {
         let of_topic = |(topic, partitions): (&Arc<str>, &SortedMap<i32, Versions>)| {
             let one = |(partition, versions): (&i32, &Versions)| {
@@ -169,14 +170,14 @@ impl Offsets {
         self.by_group.get(group).into_iter().flatten().flat_map(of_topic).collect()
     }
 
-    /// The latest value of every offset of a group, committed or not; ordered.
+    /// Iterates in order over the latest value of each of a group's offsets, committed or not.
     pub fn latest(&self, group: &str) -> impl Iterator<Item = (&Arc<str>, i32, &Committed)> {
         self.by_group.get(group).into_iter().flatten().flat_map(|(topic, partitions)| {
             partitions.iter().filter_map(move |(p, versions)| Some((topic, *p, versions.latest()?)))
         })
     }
 
-    /// What open transactions have committed for a group.
+    /// Iterates over a group's offsets in open transactions.
     pub fn pending(&self, group: &str) -> impl Iterator<Item = (&Arc<str>, i32, &Committed)> {
         let of_group = self.pending.values().filter_map(move |groups| groups.get(group));
         of_group.flatten().flat_map(|(topic, of)| of.iter().map(move |(p, committed)| (topic, *p, committed)))
@@ -184,7 +185,7 @@ impl Offsets {
 
     // --- records
 
-    /// Replays a record of an offset. A tombstone takes back what open transactions have committed, too.
+    /// Replays an offset record. A tombstone also removes the offset from open transactions.
     pub fn replay(&mut self, batch: &BatchInfo, key: &OffsetKey<'_>, value: Option<&OffsetCommitValue>) {
         let value = value.map(|value| Committed {
             offset: value.offset,
@@ -219,7 +220,7 @@ impl Offsets {
         }
     }
 
-    /// The names of a group and a topic: those that are here already, if they are.
+    /// Returns the group and topic names, reusing existing allocations where possible.
     fn names(&self, producer_id: i64, group: &str, topic: &str) -> (Arc<str>, Arc<str>) {
         let committed = self.by_group.get_key_value(group);
         let pending = self.pending.get(&producer_id).and_then(|groups| groups.get_key_value(group));
@@ -249,7 +250,7 @@ impl Offsets {
         }
     }
 
-    /// A transaction has ended: its offsets take their place, or never were.
+    /// Applies a transaction's offsets if it committed, and discards them otherwise.
     pub fn end_transaction(&mut self, producer_id: i64, commit: bool, at: i64) {
         let Some(groups) = self.pending.remove(&producer_id) else { return };
         if !commit {
@@ -265,12 +266,12 @@ impl Offsets {
     }
 }
 
-/// What a client put beside an offset: usually nothing, which takes no memory.
+/// Converts offset metadata to an `Arc<str>`, without allocating in the usual case that it is empty.
 pub fn shared(metadata: &str) -> Arc<str> {
     if metadata.is_empty() { Arc::default() } else { Arc::from(metadata) }
 }
 
-/// Adds the record of an offset.
+/// Appends an offset record.
 pub fn push_offset(
     records: &mut Records,
     w: &mut OffsetWriter,
@@ -284,26 +285,23 @@ pub fn push_offset(
     records.push(&w.key, Some(&w.bytes));
 }
 
-/// Adds the tombstone of an offset.
+/// Appends an offset tombstone.
 pub fn push_tombstone(records: &mut Records, w: &mut OffsetWriter, group: &str, topic: &str, partition: i32) {
     w.key(group, topic, partition);
     records.push(&w.key, None);
 }
 
-/// The key of an offset's record, as `OffsetCommitKey` has it: read and written without an allocation, since a commit has
-/// one for each partition.
+/// Key of an offset record, in the format of `OffsetCommitKey`. Read and written without allocating, because
+/// a commit has one per partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OffsetKey<'k> {
-    /// The group.
     pub group: Cow<'k, str>,
-    /// The topic.
     pub topic: Cow<'k, str>,
-    /// The partition.
     pub partition: i32,
 }
 
 impl OffsetKey<'_> {
-    /// The key in a record; absent if it is one of another kind.
+    /// Parses a record key. Returns `None` if it is of another type.
     pub fn read(key: &[u8]) -> Option<Result<OffsetKey<'_>, DecodeError>> {
         let read = || {
             let mut reader = Reader::from_slice(&key[2..]);
@@ -312,13 +310,13 @@ impl OffsetKey<'_> {
             reader.finish()?;
             Ok(OffsetKey { group, topic, partition })
         };
-        // Before 0.9 keys had another number and the same fields (`LegacyOffsetCommitKey`).
+        // Before Kafka 0.9 the key had another type number but the same fields (`LegacyOffsetCommitKey`).
         let number = key.first_chunk().map(|number| i16::from_be_bytes(*number));
         number.is_some_and(|number| [LEGACY_OFFSET_KEY, OFFSET_KEY].contains(&number)).then(read)
     }
 }
 
-/// Room in which keys and values are written.
+/// Reusable buffers for encoding keys and values.
 #[derive(Debug, Default)]
 pub struct OffsetWriter {
     key: Vec<u8>,
@@ -327,19 +325,19 @@ pub struct OffsetWriter {
 }
 
 impl OffsetWriter {
-    /// The key of an offset: its kind, then group, topic and partition.
+    /// Encodes a key: type, group, topic and partition.
     fn key(&mut self, group: &str, topic: &str, partition: i32) {
         self.key.clear();
         self.key.extend_from_slice(&OFFSET_KEY.to_be_bytes());
         for text in [group, topic] {
-            let len = i16::try_from(text.len()).expect("a string of a request fits into a record");
+            let len = i16::try_from(text.len()).expect("strings from a request fit in a record key");
             self.key.extend_from_slice(&len.to_be_bytes());
             self.key.extend_from_slice(text.as_bytes());
         }
         self.key.extend_from_slice(&partition.to_be_bytes());
     }
 
-    /// The value of an offset, behind its version.
+    /// Encodes a value, prefixed with its version.
     fn value(&mut self, committed: &Committed) {
         let value = &mut self.value;
         value.offset = committed.offset;
@@ -349,11 +347,11 @@ impl OffsetWriter {
         value.commit_timestamp = committed.commit_timestamp;
         value.expire_timestamp = committed.expire_timestamp.unwrap_or(-1);
         value.topic_id = committed.topic_id;
-        // Kafka writes version 1 for offsets that were committed with an expiry of their own, else the latest.
+        // Kafka writes version 1 for offsets with an explicit expiry time, and the latest version otherwise.
         let version = if value.expire_timestamp >= 0 { 1 } else { OffsetCommitValue::MAX_VERSION };
         let mut writer = Writer::reusing(core::mem::take(&mut self.bytes));
         writer.i16(version);
-        value.encode(&mut writer, version).expect("a string of a request fits into a record");
-        self.bytes = writer.into_bytes().expect("it was just written");
+        value.encode(&mut writer, version).expect("strings from a request fit in a record value");
+        self.bytes = writer.into_bytes().expect("the value was encoded without error above");
     }
 }

@@ -1,7 +1,8 @@
-//! What one request or timer does to one classic group: members join and are replaced, the two phases of a rebalance
-//! begin and end, assignments are stored, members leave or are given up.
+//! State changes of one classic group: joining and replacing members, the two rebalance phases, storing
+//! assignments, and leaving or expiring members.
 //!
-//! Follows the classic part of Kafka's `GroupMetadataManager`; [`super::membership`] finds the group, [`super::answers`] tells of it.
+//! Follows the classic part of Kafka's `GroupMetadataManager`. `membership` looks up the group; `responses`
+//! sends the responses and events.
 
 use alloc::borrow::Cow;
 use alloc::format;
@@ -27,10 +28,11 @@ use crate::net::RequestToken;
 /// The version of GroupMetadataValue that Kafka 4.3 writes.
 const GROUP_METADATA_VERSION: i16 = 3;
 
-/// How long a member that came new may wait for the end of the rebalance (`CLASSIC_GROUP_NEW_MEMBER_JOIN_TIMEOUT_MS`).
+/// Maximum time that a new member waits for the rebalance to end
+/// (`CLASSIC_GROUP_NEW_MEMBER_JOIN_TIMEOUT_MS`).
 const NEW_MEMBER_JOIN_TIMEOUT: Nanos = Nanos::from_secs(300);
 
-/// A JoinGroup, taken over from the frame.
+/// Owned copy of a JoinGroup request.
 pub(super) struct Join {
     pub(super) instance: Option<Arc<str>>,
     pub(super) protocol_type: Arc<str>,
@@ -88,7 +90,7 @@ impl Join {
 
 // --- JoinGroup
 
-/// A member comes, or comes again; without an id it is new.
+/// Handles a joining or rejoining member. An empty id means a new member.
 pub(super) fn join(
     cx: &mut Cx<'_, '_>,
     group: &mut Classic,
@@ -128,7 +130,7 @@ fn new_member_id(cx: &mut Cx<'_, '_>, join: &Join) -> Arc<str> {
     Arc::from(format!("{prefix}-{}", uuid_text(&Uuid::from_random(bytes))))
 }
 
-/// As Java's `UUID.toString`.
+/// Formats a UUID like Java's `UUID.toString`.
 pub(super) fn uuid_text(id: &Uuid) -> String {
     let mut text = String::with_capacity(36);
     for (at, byte) in id.0.iter().enumerate() {
@@ -142,7 +144,7 @@ pub(super) fn uuid_text(id: &Uuid) -> String {
 
 fn join_as_new(cx: &mut Cx<'_, '_>, group: &mut Classic, join: &Join) -> Result<(), ErrorCode> {
     let id = new_member_id(cx, join);
-    // Neither an answer nor the group's record could hold it.
+    // The id would fit in neither a response nor the group's record.
     if id.len() > i16::MAX as usize {
         return Err(ErrorCode::UNKNOWN_SERVER_ERROR);
     }
@@ -155,7 +157,8 @@ fn join_as_new(cx: &mut Cx<'_, '_>, group: &mut Classic, join: &Join) -> Result<
             }
         };
     }
-    // Since version 4 who comes without an id gets one, and comes again with it: who is lost in between leaves nothing.
+    // Since version 4, a member without an id is given one and must rejoin with it, so a client that
+    // disappears in between leaves no member behind.
     if join.token.version >= 4 {
         let until = cx.now() + Nanos::from_millis(join.session_timeout_ms as u64);
         group.pending_joins.insert(id.clone(), until);
@@ -192,7 +195,7 @@ fn join_as_known(
             respond_joined(cx, group, join.token, member, &leader, false);
         }
         State::CompletingRebalance => update_and_rebalance(cx, group, member, join),
-        // The leader asks for a new assignment by joining again.
+        // The leader triggers a new assignment by rejoining.
         State::Stable if leads || !same => update_and_rebalance(cx, group, member, join),
         State::Stable => {
             let leader = group.leader.clone().unwrap_or_default();
@@ -223,20 +226,20 @@ fn add_and_rebalance(cx: &mut Cx<'_, '_>, group: &mut Classic, id: Arc<str>, joi
 
 fn update_and_rebalance(cx: &mut Cx<'_, '_>, group: &mut Classic, member: &str, join: &Join) {
     let now = cx.now();
-    let known = group.members.get_mut(member).expect("it was checked");
+    let known = group.members.get_mut(member).expect("the caller checked that the member exists");
     known.protocols = join.protocols.clone();
     known.rebalance_timeout_ms = join.rebalance_timeout_ms;
     known.session_timeout_ms = join.session_timeout_ms;
     if let Some(before) = known.joining.replace(join.token) {
-        // It gave the earlier one up.
+        // The member has abandoned its earlier JoinGroup.
         respond_join_error(cx, before, member, ErrorCode::UNKNOWN_MEMBER_ID);
     }
     group.heard_of(member, now);
     rebalance_or_complete(cx, group);
 }
 
-/// A static member came back under a new id: the old one is fenced, and if nothing changes for the others there is no
-/// rebalance (KIP-345).
+/// Replaces a static member that rejoined under a new id. The old id is fenced, and there is no rebalance if
+/// nothing changes for the other members (KIP-345).
 fn replace_static(
     cx: &mut Cx<'_, '_>,
     group: &mut Classic,
@@ -271,7 +274,7 @@ fn replace_static(
     if group.pending_syncs.remove(old) {
         group.pending_syncs.insert(id.clone());
     }
-    group.statics.insert(join.instance.clone().expect("it is static"), id.clone());
+    group.statics.insert(join.instance.clone().expect("a static member has an instance id"), id.clone());
     if led {
         group.leader = Some(id.clone());
     }
@@ -283,11 +286,11 @@ fn replace_static(
             write_group(cx, group, &assignments, later);
         }
         State::Stable | State::CompletingRebalance => {
-            group.members.get_mut(&id).expect("it was just put there").joining = Some(join.token);
+            group.members.get_mut(&id).expect("the member was inserted above").joining = Some(join.token);
             prepare_rebalance(cx, group);
         }
         State::PreparingRebalance => {
-            group.members.get_mut(&id).expect("it was just put there").joining = Some(join.token);
+            group.members.get_mut(&id).expect("the member was inserted above").joining = Some(join.token);
             complete_join_if_all_are_here(cx, group);
         }
         State::Empty | State::Dead => return Err(ErrorCode::UNKNOWN_MEMBER_ID),
@@ -295,7 +298,7 @@ fn replace_static(
     Ok(())
 }
 
-// --- the phases of a rebalance
+// --- rebalance phases
 
 fn rebalance_or_complete(cx: &mut Cx<'_, '_>, group: &mut Classic) {
     if group.can_rebalance() {
@@ -305,7 +308,7 @@ fn rebalance_or_complete(cx: &mut Cx<'_, '_>, group: &mut Classic) {
     }
 }
 
-/// The first phase begins: everybody is to join again.
+/// Starts the first phase, in which all members must rejoin.
 pub(super) fn prepare_rebalance(cx: &mut Cx<'_, '_>, group: &mut Classic) {
     if group.state == State::CompletingRebalance {
         answer_syncs(cx, group, Err(ErrorCode::REBALANCE_IN_PROGRESS));
@@ -341,7 +344,7 @@ fn complete_join_if_all_are_here(cx: &mut Cx<'_, '_>, group: &mut Classic) {
     }
 }
 
-/// The time of a phase is up.
+/// Handles the expiry of the current phase's deadline.
 fn phase_over(cx: &mut Cx<'_, '_>, group: &mut Classic) {
     let now = cx.now();
     match (group.state, group.initial) {
@@ -361,7 +364,7 @@ fn phase_over(cx: &mut Cx<'_, '_>, group: &mut Classic) {
     }
 }
 
-/// Members that took part in the first phase and did not ask for their assignment.
+/// Removes the members that joined but never sent SyncGroup.
 fn expire_pending_syncs(cx: &mut Cx<'_, '_>, group: &mut Classic) {
     group.phase_until = None;
     let missing = core::mem::take(&mut group.pending_syncs);
@@ -376,7 +379,7 @@ fn expire_pending_syncs(cx: &mut Cx<'_, '_>, group: &mut Classic) {
     prepare_rebalance(cx, group);
 }
 
-/// The first phase ends: a new generation begins with those who are here.
+/// Ends the first phase and starts a new generation with the members that have joined.
 fn complete_join(cx: &mut Cx<'_, '_>, group: &mut Classic) {
     group.phase_until = None;
     group.initial = None;
@@ -398,7 +401,7 @@ fn complete_join(cx: &mut Cx<'_, '_>, group: &mut Classic) {
         return store_empty(cx, group);
     }
     if !group.elect_joined_leader() {
-        // Static members only, and none of them is here: their sessions decide.
+        // Only static members are left and none has rejoined: wait for them or for their sessions to expire.
         let until = cx.now() + group.rebalance_timeout();
         group.phase_until = Some(until);
         return group.arm(until);
@@ -411,11 +414,11 @@ fn complete_join(cx: &mut Cx<'_, '_>, group: &mut Classic) {
     let until = now + group.rebalance_timeout();
     group.phase_until = Some(until);
     group.arm(until);
-    let leader = group.leader.clone().expect("somebody leads");
+    let leader = group.leader.clone().expect("a leader was elected above");
     let joined: Vec<(Arc<str>, Option<RequestToken>)> =
         group.members.values_mut().map(|m| (m.id.clone(), m.joining.take())).collect();
     for (id, token) in joined {
-        group.members.get_mut(&id).expect("it is a member").is_new = false;
+        group.members.get_mut(&id).expect("the id was collected from the members above").is_new = false;
         group.heard_of(&id, now);
         if let Some(token) = token {
             respond_joined(cx, group, token, &id, &leader, false);
@@ -425,7 +428,7 @@ fn complete_join(cx: &mut Cx<'_, '_>, group: &mut Classic) {
 
 // --- SyncGroup
 
-/// A member asks for its assignment; the leader brings those of all.
+/// Handles SyncGroup. The leader's request carries the assignments of all members.
 pub(super) fn sync(
     cx: &mut Cx<'_, '_>,
     group: &mut Classic,
@@ -440,13 +443,13 @@ pub(super) fn sync(
         let assignment = group.members[&*request.member_id].assignment.clone();
         return respond_sync(cx, token, Some(group), Ok(&assignment));
     }
-    group.members.get_mut(&*request.member_id).expect("it was checked").syncing = Some(token);
+    group.members.get_mut(&*request.member_id).expect("check_sync verified that the member exists").syncing = Some(token);
     if group.leader.as_deref() == Some(&*request.member_id) {
         store_assignment(cx, group, request);
     }
 }
 
-/// The leader's assignment is in the log, or could not be written.
+/// Completes the write of the leader's assignment.
 pub(super) fn assignment_stored(
     cx: &mut Cx<'_, '_>,
     group: &mut Classic,
@@ -468,8 +471,8 @@ pub(super) fn assignment_stored(
     }
     tell_assignments(cx, group);
     answer_syncs(cx, group, Ok(()));
-    // Whoever has not asked yet finds the assignment when it does; but it must ask before the phase's time is over,
-    // which goes on.
+    // Members that have not synced yet get their assignment when they do, but the phase deadline still
+    // applies to them.
     change(cx, group, State::Stable);
 }
 
@@ -484,7 +487,7 @@ fn answer_syncs(cx: &mut Cx<'_, '_>, group: &mut Classic, result: Result<(), Err
     }
 }
 
-/// A member asked for its assignment; when all have, nobody is waited for any more.
+/// Records a member's SyncGroup, and cancels the phase deadline once all members have synced.
 fn synced(group: &mut Classic, member: &str) {
     group.pending_syncs.remove(member);
     if group.pending_syncs.is_empty() {
@@ -515,7 +518,8 @@ fn check_sync(group: &Classic, request: &SyncGroupRequest<'_>) -> Result<(), Err
     }
 }
 
-/// The leader's assignment goes into the log before anybody hears of it; who is not named gets nothing.
+/// Writes the leader's assignment to the log before any member gets it. Members that it omits get an empty
+/// assignment.
 fn store_assignment(cx: &mut Cx<'_, '_>, group: &mut Classic, request: &SyncGroupRequest<'_>) {
     let mut assignments: SortedMap<Arc<str>, Bytes> =
         group.members.keys().map(|id| (id.clone(), Bytes::new())).collect();
@@ -532,7 +536,7 @@ fn store_assignment(cx: &mut Cx<'_, '_>, group: &mut Classic, request: &SyncGrou
     write_group(cx, group, &assignments, later);
 }
 
-/// A group without members: whoever coordinates it next knows of it.
+/// Persists a group without members, so that the next coordinator knows it.
 pub(super) fn store_empty(cx: &mut Cx<'_, '_>, group: &Classic) {
     let later = Later::EmptyStored { group: group.id.clone() };
     write_group(cx, group, &SortedMap::new(), later);
@@ -564,13 +568,13 @@ fn write_group(cx: &mut Cx<'_, '_>, group: &Classic, assignments: &SortedMap<Arc
         members,
     });
     let (Ok(key), Ok(value)) = (key.encode(), value.encode(GROUP_METADATA_VERSION)) else {
-        unreachable!("what came in a request fits into a record");
+        unreachable!("strings from a request are short enough to be encoded in a record");
     };
     records.push(&key, Some(&value));
     cx.write(records, later);
 }
 
-/// What the client is told of a refused append (`appendGroupMetadataErrorToResponseError`).
+/// Maps an append error to the one that the client gets (`appendGroupMetadataErrorToResponseError`).
 pub(super) fn error_of_append(error: ErrorCode) -> ErrorCode {
     match error {
         ErrorCode::UNKNOWN_TOPIC_OR_PARTITION
@@ -592,7 +596,7 @@ pub(super) fn leave_one(
     why: &str,
 ) -> ErrorCode {
     let id: Arc<str> = match instance {
-        // An administrator names only the instance.
+        // An administrator may give the instance id alone.
         Some(instance) => match group.statics.get(instance) {
             None => return ErrorCode::UNKNOWN_MEMBER_ID,
             Some(known) if !member.is_empty() && **known != *member => return ErrorCode::FENCED_INSTANCE_ID,
@@ -614,12 +618,12 @@ pub(super) fn leave_one(
     ErrorCode::NONE
 }
 
-/// Members have left, or only somebody who was awaited.
+/// Continues after a LeaveGroup, which may have removed members or only pending member ids.
 pub(super) fn go_on_without(cx: &mut Cx<'_, '_>, group: &mut Classic, members_left: bool) {
     if members_left { after_leaving(cx, group) } else { complete_join_if_all_are_here(cx, group) }
 }
 
-/// Somebody is gone: the others share out anew.
+/// Rebalances the remaining members after one has left.
 fn after_leaving(cx: &mut Cx<'_, '_>, group: &mut Classic) {
     match group.state {
         State::Stable | State::CompletingRebalance => {

@@ -1,8 +1,8 @@
-//! Requests to the group coordinator: which shard each is for, and its answer. Those that concern offsets are in
+//! Routes group requests to their shards and sends the responses. Offset requests are in
 //! [`super::offset_requests`].
 //!
-//! Follows Kafka's `KafkaApis` and `GroupCoordinatorService`. What concerns groups of several partitions
-//! (DescribeGroups, ListGroups, DeleteGroups) is put together here.
+//! Follows Kafka's `KafkaApis` and `GroupCoordinatorService`. Responses that span several shards
+//! (DescribeGroups, ListGroups, DeleteGroups) are assembled here.
 
 use alloc::borrow::Cow;
 use alloc::format;
@@ -25,10 +25,10 @@ use crate::coordinator::runtime::{Parts, ShardCx};
 use crate::ctx::Ctx;
 use crate::net::RequestToken;
 
-/// `authorized_operations` when nobody asked for them.
+/// Value of `authorized_operations` when they were not requested.
 const NO_OPERATIONS: i32 = i32::MIN;
 
-/// A DeleteGroups some of whose groups are being deleted.
+/// A DeleteGroups request with deletions still in progress.
 #[derive(Clone, Debug)]
 pub(super) struct Deletion {
     token: RequestToken,
@@ -36,7 +36,7 @@ pub(super) struct Deletion {
 }
 
 impl GroupCoordinator {
-    /// Whether an API is one of groups.
+    /// Returns true if the group coordinator handles this API.
     pub fn serves(key: ApiKey) -> bool {
         use ApiKey::*;
         let offsets = matches!(key, OffsetCommit | OffsetFetch | OffsetDelete | TxnOffsetCommit);
@@ -45,7 +45,8 @@ impl GroupCoordinator {
         offsets || members || modern || matches!(key, DescribeGroups | ListGroups | DeleteGroups)
     }
 
-    /// The partition of a group that this broker coordinates; COORDINATOR_NOT_AVAILABLE before there is a topic.
+    /// Returns a group's partition if this broker coordinates it. Fails with COORDINATOR_NOT_AVAILABLE while
+    /// the offsets topic does not exist.
     pub(super) fn partition_led(&self, ctx: &Ctx<'_>, group: &str) -> Result<i32, ErrorCode> {
         if group.is_empty() {
             return Err(ErrorCode::INVALID_GROUP_ID);
@@ -54,7 +55,7 @@ impl GroupCoordinator {
         self.runtime.epoch(partition).map(|_| partition).ok_or(ErrorCode::NOT_COORDINATOR)
     }
 
-    /// The shard of a group, for looking.
+    /// Returns a group's shard for reading.
     pub(super) fn shard_of(&self, ctx: &Ctx<'_>, group: &str) -> Result<&GroupShard, ErrorCode> {
         let partition = self.partition_led(ctx, group)?;
         self.runtime.shard(partition).ok_or(ErrorCode::NOT_COORDINATOR)
@@ -104,7 +105,7 @@ impl GroupCoordinator {
         self.answer_deletions(parts);
     }
 
-    /// What of DeleteGroups has ended in a partition.
+    /// Collects a shard's DeleteGroups results and sends the responses that are complete.
     pub(super) fn take_ended(&mut self, parts: &mut Parts<'_, '_>, partition: i32) {
         if self.deletions.is_empty() {
             return;
@@ -126,7 +127,7 @@ impl GroupCoordinator {
         let done = |deletion: &Deletion| deletion.results.iter().all(|(_, result)| result.is_some());
         let numbers: Vec<u64> = self.deletions.iter().filter(|(_, d)| done(d)).map(|(n, _)| *n).collect();
         for number in numbers {
-            let deletion = self.deletions.remove(&number).expect("it was just seen");
+            let deletion = self.deletions.remove(&number).expect("the id was collected from the deletions above");
             let results = (deletion.results.iter())
                 .map(|(group, error)| DeletableGroupResult {
                     group_id: Cow::Borrowed(&**group),
@@ -233,7 +234,7 @@ impl GroupCoordinator {
         answer
     }
 
-    // --- the consumer protocol
+    // --- consumer protocol
 
     /// ConsumerGroupHeartbeat (68).
     pub fn handle_consumer_group_heartbeat(
@@ -360,7 +361,7 @@ impl GroupCoordinator {
         });
         let error_code = match result {
             Ok(error) => error.0,
-            // While a coordinator loads, its members need not worry.
+            // A coordinator that is still loading reports success, so that members stay in the group.
             Err(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS) => ErrorCode::NONE.0,
             Err(error) => error.0,
         };

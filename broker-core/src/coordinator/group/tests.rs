@@ -1,4 +1,4 @@
-//! What Apache Kafka 4.3.1 left in a partition of `__consumer_offsets`, taken over by this coordinator.
+//! Loads a `__consumer_offsets` partition written by Apache Kafka 4.3.1.
 
 use alloc::vec::Vec;
 
@@ -15,8 +15,8 @@ use crate::coordinator::runtime::{BatchInfo, replay};
 use crate::event::TopicPartition;
 
 #[allow(clippy::duplicate_mod, reason = "other tests of this crate read the archive too")]
-/// The groups of a session with a Java consumer of each protocol, a perf test, librdkafka and the admin tools: those that
-/// were deleted are gone, those that are empty have their generation and their offsets.
+/// The log comes from a session with a Java consumer of each protocol, a perf test, librdkafka and the admin
+/// tools. Deleted groups are absent; empty groups keep their generation and offsets.
 #[test]
 fn the_groups_of_kafka_are_there() {
     let log = test_data::file("coordinators/broker-2/__consumer_offsets-0/00000000000000000000.log");
@@ -34,7 +34,7 @@ fn the_groups_of_kafka_are_there() {
     assert_eq!(offsets("live"), SortedMap::new(), "its offsets were deleted with it");
 }
 
-/// The two kinds of keys that mean an offset say it in the same words; a group's own key is none of them.
+/// Both offset key types have the same fields. A group's key is not an offset key.
 #[test]
 fn keys_of_offsets_are_read_whatever_their_kind() {
     let bytes = |kind: u8| [&[0, kind][..], b"\0\x01g\0\x01t\0\0\0\x07"].concat();
@@ -47,7 +47,8 @@ fn keys_of_offsets_are_read_whatever_their_kind() {
     assert!(matches!(OffsetKey::read(&bytes(1)[..5]), Some(Err(_))));
 }
 
-/// The offset of a transaction has its place once the marker is appended, and others are told of it once that is committed.
+/// A transaction's offset is applied when the marker is appended, and becomes visible when the marker is
+/// committed.
 #[test]
 fn between_marker_and_commit_an_offset_is_on_its_way() {
     let mut offsets = Offsets::default();
@@ -76,7 +77,7 @@ fn between_marker_and_commit_an_offset_is_on_its_way() {
     assert_eq!(told(&offsets), (Some(7), Some(7), false, false));
 }
 
-/// When a topic is deleted its offsets go, whoever committed them; who commits then brings nothing back.
+/// Deleting a topic removes all its offsets, and a transaction that commits afterwards does not restore them.
 #[test]
 fn a_tombstone_takes_back_what_an_open_transaction_has_committed() {
     let mut offsets = Offsets::default();

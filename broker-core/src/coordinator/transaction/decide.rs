@@ -1,8 +1,8 @@
-//! What a request, a time-out or a restart does to a transactional id: decisions, without any effect.
+//! Side-effect-free decisions on what a request, a timeout or a restart does to a transactional id.
 //!
-//! Each is a function of what is known and of what is asked, with Kafka's errors (`TransactionCoordinator.scala`). The
-//! order of the checks matters: a producer whose change is still being written must come again before anything about
-//! its id or epoch is said, since both may be about to change.
+//! Each is a function of the current state and the request, with Kafka's errors
+//! (`TransactionCoordinator.scala`). The order of the checks matters: while a change is being written, the
+//! producer must retry before its id or epoch is checked, because both may be about to change.
 
 use crate::mutant::{Mutant, Mutants};
 use wire::ErrorCode;
@@ -12,34 +12,35 @@ use super::state::{
     is_exhausted,
 };
 
-/// A transactional id of a coordinator.
+/// The coordinator's entry for one transactional id.
 #[derive(Clone, Debug)]
 pub(super) struct Entry {
-    /// What is committed.
+    /// The committed state.
     pub now: Transaction,
-    /// To where a change is being written.
+    /// Target state of the change that is being written.
     pub pending: Option<TransactionState>,
-    /// The epoch in `now` was raised to fence the producer, and that is not written yet: it is not raised again.
+    /// True if the epoch in `current` was bumped to fence the producer but is not written yet, so it must not
+    /// be bumped again.
     pub fenced: bool,
-    /// Nothing of it has been written yet.
+    /// True until the first record of this id is written.
     pub is_new: bool,
 }
 
-/// What InitProducerId leads to.
+/// Decision for an InitProducerId request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Init {
-    /// The id changes to this.
+    /// Write this new state.
     Become(Transaction),
-    /// Its transaction is aborted first; the producer comes again.
+    /// Abort the open transaction first; the producer retries.
     Abort,
 }
 
-/// What EndTxn leads to.
+/// Decision for an EndTxn request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum End {
-    /// It was done before: the answer again.
+    /// A retry of a completed request: repeat the response.
     Again(Claim),
-    /// The decision, to be written.
+    /// Write this commit or abort decision.
     Decide(Transaction),
 }
 
@@ -48,11 +49,11 @@ pub(super) enum End {
 pub(super) struct EndRequest {
     pub claim: Claim,
     pub commit: bool,
-    /// The version of transactions that its client follows.
+    /// Transaction version that the client uses.
     pub client_version: i16,
 }
 
-/// Gives a producer id that nobody has.
+/// Allocates an unused producer id.
 pub(super) type NextId<'a> = &'a mut dyn FnMut() -> Result<i64, ErrorCode>;
 
 impl Entry {
@@ -95,7 +96,7 @@ impl Entry {
         }
     }
 
-    /// AddPartitionsToTxn and AddOffsetsToTxn: `None` if nothing changes.
+    /// Handles AddPartitionsToTxn and AddOffsetsToTxn. Returns `None` if nothing changes.
     pub fn add_partitions(
         &self,
         claim: Claim,
@@ -118,7 +119,7 @@ impl Entry {
         Ok(Some(now.with_partitions(partitions.iter().cloned(), client_version, now_ms)))
     }
 
-    /// Whether partitions take part in the transaction, for each.
+    /// Checks that a partition is part of the producer's transaction.
     pub fn verify(&self, claim: Claim, partition: &Partition) -> Result<(), ErrorCode> {
         self.check_claim(claim)?;
         if self.now.state.is_prepared() {
@@ -128,7 +129,8 @@ impl Entry {
         if takes_part { Ok(()) } else { Err(ErrorCode::TRANSACTION_ABORTABLE) }
     }
 
-    /// As whom a producer is taken: as whom it says that it is, and no other.
+    /// Returns `claim` unchanged, unless the mutant `ZombieNotFenced` replaces its epoch with the current
+    /// one.
     pub fn believed(&self, claim: Claim, mutants: Mutants) -> Claim {
         match mutants.has(Mutant::ZombieNotFenced) {
             true => Claim { epoch: self.now.producer_epoch, ..claim },
@@ -136,7 +138,8 @@ impl Entry {
         }
     }
 
-    /// As which transaction's end a request is taken: as that of the epoch that it bears.
+    /// Returns `request` unchanged, unless the mutant `LateEndAccepted` moves a late request to the current
+    /// epoch.
     pub fn believed_end(&self, request: EndRequest, mutants: Mutants) -> EndRequest {
         let (now, claim) = (&self.now, request.claim);
         let late =
@@ -164,7 +167,7 @@ impl Entry {
         }
     }
 
-    /// Transactions of version 2: the epoch tells a request that comes again from the next transaction's.
+    /// Transaction version 2: the epoch distinguishes a retry from the next transaction's request.
     fn end_with_bump(&self, request: EndRequest, now_ms: i64, next_id: NextId<'_>) -> Result<End, ErrorCode> {
         use TransactionState::{CompleteAbort, CompleteCommit, Empty, Ongoing, PrepareAbort, PrepareCommit};
         let (now, EndRequest { claim, commit, .. }) = (&self.now, request);
@@ -193,7 +196,7 @@ impl Entry {
             (CompleteCommit, true) | (CompleteAbort, false) if again => {
                 return Ok(End::Again(Claim { producer_id: now.producer_id, epoch: now.producer_epoch }));
             }
-            // What it aborts had no partition yet.
+            // The transaction being aborted has no partitions yet.
             (CompleteCommit | CompleteAbort, false) if !again => true,
             (Empty, false) => true,
             (PrepareCommit, true) | (PrepareAbort, false) => return Err(ErrorCode::CONCURRENT_TRANSACTIONS),
@@ -203,7 +206,8 @@ impl Entry {
         Ok(End::Decide(now.decided(commit, request.client_version, next, nothing_added, now_ms)))
     }
 
-    /// The producer id that takes over after an end that raises the epoch, if there is no epoch left.
+    /// Returns the producer id that takes over if this epoch bump exhausts the epochs, otherwise
+    /// `NO_PRODUCER_ID`.
     fn id_after_this_epoch(&self, next_id: NextId<'_>) -> Result<i64, ErrorCode> {
         if is_exhausted(self.now.producer_epoch) { next_id() } else { Ok(NO_PRODUCER_ID) }
     }
@@ -228,11 +232,11 @@ impl Entry {
         }
     }
 
-    /// The coordinator itself aborts the open transaction, against its producer.
+    /// Aborts the open transaction on the coordinator's initiative.
     ///
-    /// With transactions of version 2 the decision raises the epoch, as every end does: the producer can abort what it
-    /// has begun and go on. In older ones the epoch is raised for this alone, and the producer is fenced from this moment
-    /// on, whether or not the decision can be written.
+    /// In transaction version 2 the decision bumps the epoch like every end, so the producer can abort its
+    /// transaction and continue. In older versions the epoch is bumped specifically to fence the producer,
+    /// which takes effect immediately, whether or not the decision can be written.
     pub fn abort(
         &mut self,
         server_version: i16,
@@ -252,14 +256,14 @@ impl Entry {
         Ok(self.now.decided(false, server_version, NO_PRODUCER_ID, false, now_ms))
     }
 
-    /// Whether the open transaction has taken longer than its producer allowed.
+    /// Returns true if the open transaction has exceeded its producer's timeout.
     pub fn has_timed_out(&self, now_ms: i64) -> bool {
         self.pending.is_none()
             && self.now.state == TransactionState::Ongoing
             && self.now.start_ms.saturating_add(i64::from(self.now.timeout_ms)) < now_ms
     }
 
-    /// Whether nobody has used the id for so long.
+    /// Returns true if the id has been idle for `expiration_ms`.
     pub fn has_expired(&self, now_ms: i64, expiration_ms: i64) -> bool {
         self.pending.is_none()
             && self.now.state.may_expire()

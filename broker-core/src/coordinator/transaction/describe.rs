@@ -1,4 +1,4 @@
-//! ListTransactions and DescribeTransactions (KIP-664): what this coordinator knows.
+//! ListTransactions and DescribeTransactions (KIP-664).
 
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
@@ -15,7 +15,7 @@ use super::{TransactionCoordinator, TransactionState};
 use crate::ctx::Ctx;
 use crate::net::RequestToken;
 
-/// Which transactions are listed.
+/// Filter of a ListTransactions request.
 struct Filter {
     states: Vec<TransactionState>,
     any_state: bool,
@@ -38,7 +38,7 @@ impl Filter {
 }
 
 impl TransactionCoordinator {
-    /// ListTransactions (66): those of all partitions that this broker leads.
+    /// ListTransactions (66), over all partitions that this broker leads.
     pub fn handle_list_transactions(
         &mut self,
         ctx: &mut Ctx<'_>,

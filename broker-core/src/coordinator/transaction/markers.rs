@@ -1,7 +1,7 @@
-//! Markers on their way: what ends a transaction in the partitions that take part in it.
+//! Delivery of transaction markers to the partitions of a transaction.
 //!
-//! Each coordinator's partition has a queue for each leader and one request to it under way. A marker whose partition
-//! has no leader, or another one by now, is asked for again until it is written or the partition is gone. Follows
+//! Each coordinator partition has one queue per leader, with at most one request in flight. A marker whose
+//! partition has no leader, or a new one, is retried until it is written or the partition is deleted. Follows
 //! Kafka's `TransactionMarkerChannelManager`.
 
 use alloc::borrow::Cow;
@@ -20,9 +20,9 @@ use crate::ctx::Ctx;
 use crate::metadata::MetadataImage;
 use crate::net::{Call, CallOutcome, Peer};
 
-/// The version of WriteTxnMarkers that brokers speak with each other.
+/// WriteTxnMarkers version used between brokers.
 const VERSION: i16 = 2;
-/// How long a marker that was refused waits.
+/// Delay before a rejected marker is retried.
 const RETRY_BACKOFF: Nanos = Nanos::from_millis(50);
 
 /// A marker for one partition.
@@ -36,12 +36,13 @@ struct Marker {
     partition: Partition,
 }
 
-/// What became of a marker.
+/// Final result of a marker.
 #[derive(Clone, Debug)]
 pub(super) struct Written {
     pub id: Arc<str>,
     pub partition: Partition,
-    /// [`ErrorCode::NONE`] also if the partition is gone; otherwise the transaction is no business of ours any more.
+    /// [`ErrorCode::NONE`] if it was written or the partition was deleted. Any other code means that a later
+    /// epoch owns the transaction.
     pub error: ErrorCode,
 }
 
@@ -51,17 +52,17 @@ struct Queue {
     under_way: Vec<Marker>,
 }
 
-/// The markers of one coordinator's partition.
+/// The pending markers of one coordinator partition.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Markers {
     by_leader: SortedMap<i32, Queue>,
-    /// That have no leader, or were refused; sent again at `retry_at`.
+    /// Markers that have no leader or were rejected, retried at `retry_at`.
     again: Vec<Marker>,
     pub retry_at: Option<Instant>,
 }
 
 impl Markers {
-    /// Adds the markers of a transaction that was decided.
+    /// Queues the markers of a decided transaction.
     pub fn add(
         &mut self,
         image: &MetadataImage,
@@ -81,7 +82,7 @@ impl Markers {
         self.route(image, markers, now)
     }
 
-    /// Puts markers into the queues of the leaders; those whose partition is gone are as good as written.
+    /// Queues markers by leader. Returns those of deleted partitions, which count as written.
     fn route(&mut self, image: &MetadataImage, markers: Vec<Marker>, now: Instant) -> Vec<Written> {
         let mut gone = Vec::new();
         for marker in markers {
@@ -105,7 +106,7 @@ impl Markers {
         self.retry_at = Some(self.retry_at.unwrap_or(now + RETRY_BACKOFF));
     }
 
-    /// The pause of refused markers may be over.
+    /// Routes the retries again if their backoff has elapsed.
     pub fn on_timer(&mut self, image: &MetadataImage, now: Instant) -> Vec<Written> {
         if self.retry_at.is_none_or(|at| at > now) {
             return Vec::new();
@@ -115,7 +116,7 @@ impl Markers {
         self.route(image, again, now)
     }
 
-    /// Sends what waits to leaders that have no request of this partition under way.
+    /// Sends the queued markers to each leader that has no request in flight.
     pub fn send(&mut self, ctx: &mut Ctx<'_>, partition: i32, coordinator_epoch: i32) {
         for (&leader, queue) in &mut self.by_leader {
             if !queue.under_way.is_empty() || queue.waiting.is_empty() {
@@ -129,7 +130,7 @@ impl Markers {
         }
     }
 
-    /// A leader answered, or did not. The markers that need not be sent again.
+    /// Handles a leader's response or its absence. Returns the markers that need no retry.
     pub fn answered(&mut self, leader: i32, outcome: CallOutcome, now: Instant) -> Vec<Written> {
         let Some(queue) = self.by_leader.get_mut(&leader) else { return Vec::new() };
         let sent = core::mem::take(&mut queue.under_way);
@@ -149,7 +150,7 @@ impl Markers {
                 Some(response) => error_of(response, &marker),
             };
             match error {
-                // These end the sending: the transaction is another's business, or the marker is as good as written.
+                // Final results: the marker counts as written, or a later epoch owns the transaction.
                 ErrorCode::NONE
                 | ErrorCode::UNSUPPORTED_FOR_MESSAGE_FORMAT
                 | ErrorCode::UNSUPPORTED_VERSION => {
@@ -164,7 +165,7 @@ impl Markers {
         done
     }
 
-    /// The transaction's markers are not sent any more.
+    /// Drops a transaction's queued markers.
     pub fn forget(&mut self, id: &str) {
         for queue in self.by_leader.values_mut() {
             queue.waiting.retain(|marker| *marker.id != *id);
@@ -173,7 +174,7 @@ impl Markers {
     }
 }
 
-/// One marker for each transaction, with its partitions by topic.
+/// Builds a request with one marker per transaction, its partitions grouped by topic.
 fn request_of(markers: &[Marker], coordinator_epoch: i32) -> WriteTxnMarkersRequest<'_> {
     let mut request = WriteTxnMarkersRequest::default();
     let mut last: Option<&Marker> = None;
@@ -194,12 +195,12 @@ fn request_of(markers: &[Marker], coordinator_epoch: i32) -> WriteTxnMarkersRequ
             });
         }
         last = Some(marker);
-        let topics = &mut request.markers.last_mut().expect("one was pushed").topics;
+        let topics = &mut request.markers.last_mut().expect("the request has a marker for this transaction").topics;
         let (topic, partition) = &marker.partition;
         if topics.last().is_none_or(|last| *last.name != **topic) {
             topics.push(WritableTxnMarkerTopic { name: Cow::Borrowed(topic), partition_indexes: Vec::new() });
         }
-        topics.last_mut().expect("one was pushed").partition_indexes.push(*partition);
+        topics.last_mut().expect("the marker has an entry for this topic").partition_indexes.push(*partition);
     }
     request
 }

@@ -1,13 +1,13 @@
-//! The transaction coordinator (KIP-98, KIP-890): who may use a transactional id, which partitions its transaction has,
-//! and whether it is committed or aborted.
+//! The transaction coordinator (KIP-98, KIP-890): tracks the producer of each transactional id, the
+//! partitions of its transaction, and its outcome.
 //!
-//! [`TransactionCoordinator`] has a shard for each partition of `__transaction_state` that this broker leads. It promises
-//! that a transaction which is decided is completed in every partition, by this broker or by the next leader; that no
-//! transaction stays open for longer than its producer's `transaction.timeout.ms` and one look of the coordinator; and
-//! that of two producers with one transactional id the earlier can do nothing more once the later has begun.
+//! [`TransactionCoordinator`] has a shard for each `__transaction_state` partition that this broker leads. It
+//! guarantees that a decided transaction is completed in every partition, by this broker or the next leader;
+//! that no transaction stays open longer than its `transaction.timeout.ms` plus one check interval; and that
+//! a new producer fences the earlier one with the same transactional id.
 //!
-//! `state` says how an id may change, `decide` what a request does to it, `shard` writes and answers, `markers` ends
-//! transactions in their partitions, `describe` shows them.
+//! `state` defines the state transitions, `decide` maps requests to them, `shard` writes them and responds,
+//! `markers` ends transactions in their partitions, and `describe` lists them.
 
 mod decide;
 mod describe;
@@ -47,18 +47,17 @@ pub use state::TransactionState;
 
 const NO_CLAIM: Claim = Claim { producer_id: NO_PRODUCER_ID, epoch: NO_PRODUCER_EPOCH };
 
-/// A WriteTxnMarkers request of a coordinator under way.
+/// Context of an in-flight WriteTxnMarkers request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TransactionCall {
     /// The coordinator's partition.
     partition: i32,
-    /// Its epoch.
     coordinator_epoch: i32,
-    /// To whom.
+    /// The broker that the request was sent to.
     leader: i32,
 }
 
-/// One transaction of an AddPartitionsToTxn request is done.
+/// Result of one transaction of an AddPartitionsToTxn request.
 #[derive(Clone, Copy, Debug)]
 struct Added {
     request: u64,
@@ -66,11 +65,11 @@ struct Added {
     error: ErrorCode,
 }
 
-/// An AddPartitionsToTxn request, some of whose transactions are being written.
+/// An AddPartitionsToTxn request with writes still in progress.
 #[derive(Clone, Debug)]
 struct AddRequest {
     token: RequestToken,
-    /// By transactional id, what of it takes part, with its result.
+    /// Each transactional id with its partitions and their results.
     transactions: Vec<(String, Vec<(Partition, ErrorCode)>)>,
     left: usize,
 }
@@ -79,9 +78,9 @@ struct AddRequest {
 #[derive(Clone, Debug, Default)]
 pub struct TransactionCoordinator {
     shards: SortedMap<i32, TransactionShard>,
-    /// Led by this broker and not read yet.
+    /// Partitions that this broker leads but has not loaded yet.
     loading: SortedSet<i32>,
-    /// Shards with something that waits for its commit.
+    /// Shards with uncommitted writes.
     waiting: SortedSet<i32>,
     requests: SortedMap<u64, AddRequest>,
     last_request: u64,
@@ -92,7 +91,8 @@ pub struct TransactionCoordinator {
 impl TransactionCoordinator {
     // --- leadership
 
-    /// The metadata moved on: partitions come and go. What comes is read by the next [`TransactionCoordinator::advance`].
+    /// Updates the set of led partitions from the metadata. New ones are loaded by the next
+    /// [`TransactionCoordinator::advance`].
     pub fn on_metadata(&mut self, ctx: &mut Ctx<'_>, replicas: &mut ReplicaManager, image: &MetadataImage) {
         let led: SortedMap<i32, i32> = match image.topics.topic_named(TRANSACTION_TOPIC) {
             None => SortedMap::new(),
@@ -123,7 +123,8 @@ impl TransactionCoordinator {
         self.settle(ctx, added);
     }
 
-    /// Reads partitions that may be written now, and carries on what is committed. Whether anything happened.
+    /// Loads the partitions that have become writable and completes committed writes. Returns true if
+    /// anything happened.
     pub fn advance(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -147,7 +148,7 @@ impl TransactionCoordinator {
             }
         }
         for partition in self.waiting.clone() {
-            let shard = self.shards.get_mut(&partition).expect("it waits");
+            let shard = self.shards.get_mut(&partition).expect("every waiting partition has a shard");
             moved |= shard.advance(&mut Cx { ctx, image, replicas, added: &mut added });
             if !shard.waits() {
                 self.waiting.remove(&partition);
@@ -159,17 +160,17 @@ impl TransactionCoordinator {
         moved
     }
 
-    /// Whether no partition waits for its log or for a commit.
+    /// Returns true if no partition is waiting to be loaded or for a commit.
     pub fn is_idle(&self) -> bool {
         self.loading.is_empty() && self.waiting.is_empty() || self.stopped
     }
 
-    /// Nothing is written any more.
+    /// Stops all further writes.
     pub fn stop(&mut self) {
         self.stopped = true;
     }
 
-    /// What every call ends with: answers that are whole leave, and the next date is found.
+    /// Runs at the end of every call: sends the responses that are complete and recomputes the deadline.
     fn settle(&mut self, ctx: &mut Ctx<'_>, added: Vec<Added>) {
         for Added { request, at, error } in added {
             let Some(open) = self.requests.get_mut(&request) else { continue };
@@ -178,7 +179,7 @@ impl TransactionCoordinator {
             }
             open.left -= 1;
             if open.left == 0 {
-                let open = self.requests.remove(&request).expect("it is there");
+                let open = self.requests.remove(&request).expect("the request was looked up above");
                 answer_add(ctx, &open);
             }
         }
@@ -190,7 +191,7 @@ impl TransactionCoordinator {
         self.due = self.shards.values().filter_map(TransactionShard::deadline).min();
     }
 
-    /// The shard of a transactional id.
+    /// Returns the shard of a transactional id.
     fn shard_of(&mut self, ctx: &Ctx<'_>, id: &str) -> Result<&mut TransactionShard, ErrorCode> {
         let partition = ctx.coordinators.of_transaction(id).ok_or(ErrorCode::NOT_COORDINATOR)?;
         if self.loading.contains(&partition) {
@@ -201,8 +202,8 @@ impl TransactionCoordinator {
 
     // --- requests
 
-    /// InitProducerId (22), of producers with and without a transactional id.
-    #[allow(clippy::too_many_arguments, reason = "what answers it is owned by the node")]
+    /// InitProducerId (22), with or without a transactional id.
+    #[allow(clippy::too_many_arguments, reason = "the node owns the components that the handler needs")]
     pub fn handle_init_producer_id(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -234,7 +235,7 @@ impl TransactionCoordinator {
     }
 
     /// EndTxn (26).
-    #[allow(clippy::too_many_arguments, reason = "what answers it is owned by the node")]
+    #[allow(clippy::too_many_arguments, reason = "the node owns the components that the handler needs")]
     pub fn handle_end_txn(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -265,7 +266,7 @@ impl TransactionCoordinator {
         self.settle(ctx, added);
     }
 
-    /// AddOffsetsToTxn (25): the partition of a group's offsets takes part.
+    /// AddOffsetsToTxn (25): adds the group's offsets partition to the transaction.
     pub fn handle_add_offsets(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -294,7 +295,8 @@ impl TransactionCoordinator {
         self.settle(ctx, added);
     }
 
-    /// AddPartitionsToTxn (24): of a client one transaction; of a broker several, to be verified or added to.
+    /// AddPartitionsToTxn (24). A client sends one transaction; a broker sends several, to verify or to add
+    /// partitions.
     pub fn handle_add_partitions(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -362,7 +364,7 @@ impl TransactionCoordinator {
         self.decided_at_once(cx.ctx, request, at, verdicts);
     }
 
-    /// One partition that does not exist refuses the others with it.
+    /// Fails all partitions of a transaction because one of them does not exist.
     fn refuse_unknown(&mut self, cx: &mut Cx<'_, '_>, request: u64, at: usize) {
         let parts = &self.requests[&request].transactions[at].1;
         let verdict = |(_, error): &(Partition, ErrorCode)| match *error {
@@ -374,20 +376,20 @@ impl TransactionCoordinator {
     }
 
     fn decided_at_once(&mut self, ctx: &mut Ctx<'_>, request: u64, at: usize, verdicts: Vec<ErrorCode>) {
-        let open = self.requests.get_mut(&request).expect("it is being handled");
+        let open = self.requests.get_mut(&request).expect("the request stays registered until all its transactions are done");
         for ((_, result), verdict) in open.transactions[at].1.iter_mut().zip(verdicts) {
             *result = verdict;
         }
         open.left -= 1;
         if open.left == 0 {
-            let open = self.requests.remove(&request).expect("it is there");
+            let open = self.requests.remove(&request).expect("the request was looked up above");
             answer_add(ctx, &open);
         }
     }
 
-    // --- what comes back, and time
+    // --- responses and timers
 
-    /// A leader answered to markers, or did not.
+    /// Handles the outcome of a WriteTxnMarkers request.
     pub fn handle_outcome(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -405,12 +407,12 @@ impl TransactionCoordinator {
         self.settle(ctx, added);
     }
 
-    /// When [`TransactionCoordinator::on_timer`] has something to do.
+    /// Returns the next time to call [`TransactionCoordinator::on_timer`].
     pub fn deadline(&self) -> Option<Instant> {
         self.due.filter(|_| !self.stopped)
     }
 
-    /// Looks after what timed out, expired, or is to be sent again.
+    /// Handles timeouts, expirations and retries.
     pub fn on_timer(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -429,14 +431,14 @@ impl TransactionCoordinator {
         self.settle(ctx, added);
     }
 
-    // --- looking inside
+    // --- inspection
 
     /// Every transactional id that this broker coordinates, with its state, for checkers and reports.
     pub fn transactions(&self) -> impl Iterator<Item = (&Arc<str>, TransactionState)> {
         self.shards.values().flat_map(|shard| shard.entries.iter().map(|(id, entry)| (id, entry.now.state)))
     }
 
-    /// Whether this broker has read a partition of the transactions' log, and coordinates what lies there.
+    /// Returns true if this broker has loaded this `__transaction_state` partition and coordinates it.
     pub fn coordinates(&self, partition: i32) -> bool {
         self.shards.contains_key(&partition)
     }
@@ -449,7 +451,7 @@ impl TransactionCoordinator {
         open.flat_map(|e| [e.now.producer_id, e.now.previous_producer_id])
     }
 
-    /// What must hold between inputs.
+    /// Checks the invariants that hold between inputs.
     pub fn check_invariants(&self) {
         for shard in self.shards.values() {
             shard.check_invariants();
@@ -474,9 +476,9 @@ fn partitions_of(
     partitions
 }
 
-// --- answers
+// --- responses
 
-/// Old clients know no PRODUCER_FENCED.
+/// Maps PRODUCER_FENCED to INVALID_PRODUCER_EPOCH for request versions that predate it.
 fn fenced_for(version: i16, since: i16, error: ErrorCode) -> ErrorCode {
     match error {
         ErrorCode::PRODUCER_FENCED if version < since => ErrorCode::INVALID_PRODUCER_EPOCH,

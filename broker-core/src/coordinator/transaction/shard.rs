@@ -1,9 +1,10 @@
-//! One partition of `__transaction_state` that this broker leads: its transactional ids and what is under way for them.
+//! One `__transaction_state` partition that this broker leads: its transactional ids and their pending
+//! writes.
 //!
-//! A change is appended first and takes effect when it is committed; whoever asked for it is answered then. A decision
-//! to commit or abort is answered as soon as it is committed, and its markers follow. What was decided but not complete
-//! when the partition was loaded is completed by this coordinator. Follows Kafka's `TransactionCoordinator` and
-//! `TransactionStateManager`.
+//! A change is appended first; it takes effect and is acknowledged when it is committed. A commit or abort
+//! decision is acknowledged as soon as it is committed, and its markers follow. Transactions that were
+//! decided but not completed when the partition was loaded are completed by this coordinator. Follows Kafka's
+//! `TransactionCoordinator` and `TransactionStateManager`.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::string::ToString;
@@ -30,53 +31,53 @@ use crate::net::{CallOutcome, RequestToken};
 use crate::producer_ids::ProducerIds;
 use crate::replica::{ReplicaManager, StatePartition};
 
-/// A batch of the log is never decompressed to more than this.
+/// Maximum decompressed size of a batch, in bytes.
 const DECOMPRESSED_LIMIT: usize = 100 << 20;
-/// How long to wait before what completes a transaction is written again.
+/// Delay before a failed write of a completion record is retried.
 const RETRY_BACKOFF: Nanos = Nanos::from_millis(100);
 
-/// What a shard may use.
+/// Context of a call into a shard.
 pub(super) struct Cx<'c, 'a> {
     pub ctx: &'c mut Ctx<'a>,
     pub image: &'c MetadataImage,
     pub replicas: &'c mut ReplicaManager,
-    /// Results for requests that concern several shards.
+    /// Results for requests that span several shards.
     pub added: &'c mut Vec<Added>,
 }
 
 impl Cx<'_, '_> {
-    /// The version of transactions that the cluster follows.
+    /// Returns the cluster's finalized `transaction.version`.
     fn server_version(&self) -> i16 {
         self.image.features.level("transaction.version")
     }
 }
 
-/// Where producer ids come from.
+/// Source of new producer ids.
 pub(super) struct Ids<'i> {
     pub ids: &'i mut ProducerIds,
     pub broker_epoch: i64,
 }
 
-/// Who hears of partitions that were added.
+/// The request that waits for partitions to be added.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum AddAnswer {
     /// AddOffsetsToTxn.
     Offsets(RequestToken),
-    /// A transaction of AddPartitionsToTxn: which request, which of its transactions.
+    /// One transaction of an AddPartitionsToTxn request, by request id and index.
     Partitions { request: u64, at: usize },
 }
 
-/// Who hears of a decision.
+/// The request that waits for a commit or abort decision.
 #[derive(Clone, Copy, Debug)]
 enum EndAnswer {
     Producer(RequestToken),
-    /// InitProducerId, whose producer comes again.
+    /// InitProducerId, which the producer retries afterwards.
     Init(RequestToken),
-    /// The transaction's time was over.
+    /// No request: the transaction timed out.
     Nobody,
 }
 
-/// What follows from a write.
+/// Continuation of a write.
 #[derive(Clone, Debug)]
 enum Later {
     Init { token: RequestToken, id: Arc<str>, next: Transaction },
@@ -93,26 +94,26 @@ struct Write {
     later: Later,
 }
 
-/// The ids of one partition.
+/// The transactional ids of one partition.
 #[derive(Clone, Debug)]
 pub struct TransactionShard {
     pub(super) partition: i32,
-    /// The leader epoch: markers of coordinators before this one are refused.
+    /// The leader epoch, used as coordinator epoch to fence the markers of earlier coordinators.
     pub(super) epoch: i32,
     pub(super) entries: BTreeMap<Arc<str>, Entry>,
     writes: VecDeque<Write>,
     markers: Markers,
-    /// Complete transactions that could not be written, and when to try again.
+    /// Completion records whose write failed, retried at `retry_at`.
     incomplete: Vec<(Arc<str>, Transaction)>,
     retry_at: Option<Instant>,
     abort_check: Instant,
     expiry_check: Instant,
-    /// How many transactions are open.
+    /// Number of ongoing transactions.
     open: usize,
 }
 
 impl TransactionShard {
-    /// Reads the partition. What was decided is completed.
+    /// Loads the partition and resumes the completion of decided transactions.
     pub(super) fn load(
         cx: &mut Cx<'_, '_>,
         partition: i32,
@@ -172,7 +173,7 @@ impl TransactionShard {
         }
     }
 
-    /// Takes in a record that was loaded; what is not understood is skipped.
+    /// Applies a loaded record. Unknown records are skipped.
     fn replay(&mut self, key: Option<&[u8]>, value: Option<&[u8]>) {
         let Some(Ok(key)) = key.map(TransactionLogKey::decode_key) else { return };
         match value.map(TransactionLogValue::decode_value) {
@@ -281,10 +282,10 @@ impl TransactionShard {
         }
     }
 
-    /// Aborts the open transaction of an id against its producer.
+    /// Aborts an id's open transaction on the coordinator's initiative.
     fn abort(&mut self, cx: &mut Cx<'_, '_>, ids: &mut Ids<'_>, id: &Arc<str>, answer: EndAnswer) {
         let version = cx.server_version();
-        let entry = self.entries.get_mut(id).expect("it is there");
+        let entry = self.entries.get_mut(id).expect("an id that is being aborted has an entry");
         let ctx = &mut *cx.ctx;
         let now_ms = ctx.now.wall_ms;
         let mut next_id = || ids.ids.generate(ctx, ids.broker_epoch);
@@ -293,20 +294,20 @@ impl TransactionShard {
                 self.change(cx, id, &next.clone(), Later::End { answer, id: id.clone(), next });
             }
             (Err(error), EndAnswer::Init(token)) => super::answer_init(cx.ctx, token, Err(error)),
-            // There is no producer id to go on with: the next look finds the transaction again.
+            // No new producer id is available. The next timeout check finds the transaction again.
             (Err(_), _) => {}
         }
     }
 
     // --- writing
 
-    /// Writes a change of an id; until it is committed nothing else of it may change.
+    /// Writes a state change. No other change of the id is allowed until it is committed.
     fn change(&mut self, cx: &mut Cx<'_, '_>, id: &Arc<str>, next: &Transaction, later: Later) {
-        let entry = self.entries.get_mut(id).expect("only what is there changes");
+        let entry = self.entries.get_mut(id).expect("an id that is being changed has an entry");
         entry.pending = Some(next.state);
         let timeout = Nanos::from_millis(next.timeout_ms.max(0) as u64);
         let mut value = next.to_value();
-        // Records of version 0 have no place for what came with version 1.
+        // Version 0 records lack the fields added in version 1.
         let version = i16::from(cx.server_version() >= 1);
         if version == 0 {
             (value.previous_producer_id, value.next_producer_id) = (-1, -1);
@@ -326,11 +327,11 @@ impl TransactionShard {
         let mut builder = BatchBuilder::with_capacity(256);
         for (id, value) in records {
             let key = TransactionLogKey { transactional_id: id.to_string() };
-            let key = key.encode_key().expect("an id came in a request");
+            let key = key.encode_key().expect("a transactional id from a request fits in a record key");
             builder.append(cx.ctx.now.wall_ms, Some(&key), *value, &[]);
         }
         let batch: Bytes =
-            builder.finish(cx.ctx.codecs, &BatchOptions::default()).expect("records without compression");
+            builder.finish(cx.ctx.codecs, &BatchOptions::default()).expect("building an uncompressed batch cannot fail");
         let Cx { ctx, image, replicas, .. } = cx;
         let (batch, off) = (Rope::from(batch), Verification::Off);
         let appended = replicas.append_state(ctx, image, self.log(), self.epoch, &batch, off);
@@ -343,18 +344,18 @@ impl TransactionShard {
         }
     }
 
-    /// Whether anything waits for a commit.
+    /// Returns true if any write is waiting for its commit.
     pub(super) fn waits(&self) -> bool {
         !self.writes.is_empty()
     }
 
-    /// Carries on what was committed since the last look.
+    /// Completes the writes that were committed since the last call. Returns true if there were any.
     pub(super) fn advance(&mut self, cx: &mut Cx<'_, '_>) -> bool {
         let mut moved = false;
         while let Some(first) = self.writes.front() {
             let required = first.required_offset;
             let Some(result) = cx.replicas.state_committed(self.log(), self.epoch, required) else { break };
-            let write = self.writes.pop_front().expect("it is there");
+            let write = self.writes.pop_front().expect("the loop condition checked the first write");
             self.written(cx, write.later, result.map_err(for_client));
             moved = true;
         }
@@ -362,7 +363,7 @@ impl TransactionShard {
         moved
     }
 
-    /// A change is committed, or is not and counts for nothing.
+    /// Completes a write. A failed change is discarded.
     fn written(&mut self, cx: &mut Cx<'_, '_>, later: Later, result: Result<(), ErrorCode>) {
         match later {
             Later::Init { token, id, next } => {
@@ -388,12 +389,12 @@ impl TransactionShard {
                 self.complete_if_written(cx, &id);
             }
             Later::Complete { id, next } => match result {
-                Ok(()) => self.changed(cx, &id, next, result).expect("it is committed"),
+                Ok(()) => self.changed(cx, &id, next, result).expect("applying a committed change cannot fail"),
                 Err(ErrorCode::COORDINATOR_NOT_AVAILABLE) => {
                     self.incomplete.push((id, next));
                     self.retry_at = Some(cx.ctx.now.mono + RETRY_BACKOFF);
                 }
-                // This log is lost to this broker: whoever reads it next completes what was decided.
+                // This broker has lost the log. The next coordinator completes the transaction.
                 Err(_) => {}
             },
             Later::Expire { ids } => {
@@ -402,7 +403,7 @@ impl TransactionShard {
                         Ok(()) => {
                             self.entries.remove(&id);
                         }
-                        Err(_) => self.entries.get_mut(&id).expect("it is there").pending = None,
+                        Err(_) => self.entries.get_mut(&id).expect("an expiring id keeps its entry until the write commits").pending = None,
                     }
                 }
             }
@@ -416,7 +417,7 @@ impl TransactionShard {
         next: Transaction,
         result: Result<(), ErrorCode>,
     ) -> Result<(), ErrorCode> {
-        let entry = self.entries.get_mut(id).expect("what is being changed stays");
+        let entry = self.entries.get_mut(id).expect("an id with a pending change keeps its entry");
         entry.pending = None;
         result?;
         let (state, before) = (next.state, entry.now.state);
@@ -438,9 +439,10 @@ impl TransactionShard {
 
     // --- completing
 
-    /// Begins to write the markers of a decision that is committed. What its producer goes on with.
+    /// Starts writing the markers of a committed decision. Returns the id and epoch that the producer
+    /// continues with.
     fn finish(&mut self, cx: &mut Cx<'_, '_>, id: &Arc<str>) -> Claim {
-        let entry = self.entries.get_mut(id).expect("it is there");
+        let entry = self.entries.get_mut(id).expect("a decided transaction has an entry");
         entry.fenced = false;
         let complete = entry.now.completed(cx.ctx.now.wall_ms);
         entry.pending = Some(complete.state);
@@ -450,12 +452,12 @@ impl TransactionShard {
         let decided = entry.now.clone();
         let gone = self.markers.add(cx.image, id, &decided, cx.ctx.now.mono);
         for written in gone {
-            self.entries.get_mut(id).expect("it is there").now.partitions.remove(&written.partition);
+            self.entries.get_mut(id).expect("the entry was looked up above").now.partitions.remove(&written.partition);
         }
         Claim { producer_id: complete.producer_id, epoch: complete.producer_epoch }
     }
 
-    /// Writes that a transaction is complete, if no marker of it is missing.
+    /// Writes a transaction's completion record once all its markers are written.
     fn complete_if_written(&mut self, cx: &mut Cx<'_, '_>, id: &Arc<str>) {
         let Some(entry) = self.entries.get(id) else { return };
         let completing =
@@ -474,7 +476,7 @@ impl TransactionShard {
         for Written { id, partition, error } in written {
             let Some(entry) = self.entries.get_mut(&id) else { continue };
             if error.is_error() {
-                // A later epoch has taken over: whoever did that completes the transaction.
+                // A later epoch has taken over and will complete the transaction.
                 self.markers.forget(&id);
                 continue;
             }
@@ -485,7 +487,7 @@ impl TransactionShard {
         }
     }
 
-    /// A leader answered to markers, or did not.
+    /// Handles the outcome of a WriteTxnMarkers request.
     pub(super) fn handle_outcome(
         &mut self,
         cx: &mut Cx<'_, '_>,
@@ -497,7 +499,7 @@ impl TransactionShard {
         self.markers.send(cx.ctx, self.partition, self.epoch);
     }
 
-    // --- time
+    // --- timers
 
     pub(super) fn deadline(&self) -> Option<Instant> {
         let times = [
@@ -550,10 +552,10 @@ impl TransactionShard {
         let expiration_ms = cx.ctx.config.transactions.id_expiration_ms;
         let expired = self.entries.iter().filter(|(_, entry)| entry.has_expired(now_ms, expiration_ms));
         let ids: Vec<Arc<str>> = expired.map(|(id, _)| id.clone()).collect();
-        // As many at once as fit into a small batch.
+        // Limit the number of tombstones to keep each batch small.
         for ids in ids.chunks(64) {
             for id in ids {
-                self.entries.get_mut(id).expect("it is there").pending = Some(TransactionState::Dead);
+                self.entries.get_mut(id).expect("the id was collected from the entries above").pending = Some(TransactionState::Dead);
             }
             let records: Vec<(&Arc<str>, Option<&[u8]>)> = ids.iter().map(|id| (id, None)).collect();
             let timeout = cx.ctx.config.lifecycle.request_timeout;
@@ -561,7 +563,7 @@ impl TransactionShard {
         }
     }
 
-    /// Another broker coordinates these ids from now on: who waits must look for it.
+    /// Fails all pending requests with NOT_COORDINATOR after losing the partition.
     pub(super) fn unload(mut self, cx: &mut Cx<'_, '_>) {
         for write in core::mem::take(&mut self.writes) {
             let error = ErrorCode::NOT_COORDINATOR;
@@ -583,16 +585,16 @@ impl TransactionShard {
         cx.ctx.event(|| Event::CoordinatorUnloaded { partition });
     }
 
-    /// Panics when something is left over that nobody would come back to.
+    /// Panics if the shard holds work that would never be completed.
     pub(super) fn check_invariants(&self) {
         let mut open = 0;
         for (id, entry) in &self.entries {
             open += usize::from(entry.now.state == TransactionState::Ongoing);
             if entry.now.state.is_prepared() {
-                assert!(entry.pending.is_some(), "{id} was decided and is being completed");
+                assert!(entry.pending.is_some(), "{id}: a decided transaction must have a pending completion");
             }
         }
-        assert_eq!(self.open, open, "open transactions are counted: only then are they timed out");
+        assert_eq!(self.open, open, "the count of open transactions must be exact, or they would not time out");
         for write in &self.writes {
             let (Later::Init { id, next, .. }
             | Later::Add { id, next, .. }
@@ -602,12 +604,12 @@ impl TransactionShard {
                 continue;
             };
             let pending = self.entries.get(id).and_then(|entry| entry.pending);
-            assert_eq!(pending, Some(next.state), "{id}: nothing else changes while a change is written");
+            assert_eq!(pending, Some(next.state), "{id}: the pending state must match the write in flight");
         }
     }
 }
 
-/// Moves a regular date on; whether it was due.
+/// Returns true if a periodic deadline is due, and then moves it one interval past `now`.
 fn catch_up(date: &mut Instant, now: Instant, every: Nanos) -> bool {
     if *date > now {
         return false;
@@ -623,7 +625,7 @@ fn answer_added(cx: &mut Cx<'_, '_>, answer: AddAnswer, error: ErrorCode) {
     }
 }
 
-/// What a failed append is to a client of the coordinator.
+/// Maps an append error to the one that the client gets.
 fn for_client(error: ErrorCode) -> ErrorCode {
     match error {
         ErrorCode::UNKNOWN_TOPIC_OR_PARTITION

@@ -1,7 +1,8 @@
-//! What the coordinator knows of one transactional id, and how it may change: pure functions over values.
+//! State of one transactional id and its transitions, as pure functions over values.
 //!
-//! A change is prepared as a whole new value, written to `__transaction_state`, and takes effect when it is committed;
-//! until then nothing else may change. Follows Kafka's `TransactionMetadata`, KIP-98, KIP-360, KIP-588 and KIP-890.
+//! A change is prepared as a complete new value, written to `__transaction_state`, and takes effect when it
+//! is committed. No other change is allowed until then. Follows Kafka's `TransactionMetadata`, KIP-98,
+//! KIP-360, KIP-588 and KIP-890.
 
 use alloc::string::ToString;
 use alloc::sync::Arc;
@@ -13,13 +14,13 @@ use wire::sorted::SortedSet;
 
 pub(super) const NO_PRODUCER_ID: i64 = -1;
 pub(super) const NO_PRODUCER_EPOCH: i16 = -1;
-/// The version of transactions in which every end raises the producer's epoch.
+/// The transaction version from which every commit or abort bumps the producer epoch.
 pub(super) const EPOCH_BUMP_VERSION: i16 = 2;
 
-/// Where a transactional id stands.
+/// State of a transactional id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TransactionState {
-    /// It has a producer and no transaction yet.
+    /// The id has a producer but no transaction yet.
     Empty,
     /// A transaction has partitions.
     Ongoing,
@@ -31,9 +32,9 @@ pub enum TransactionState {
     CompleteCommit,
     /// All markers of the abort are written.
     CompleteAbort,
-    /// It expires. Never written.
+    /// The id is expiring. Never written.
     Dead,
-    /// The epoch is raised so that the producer can do nothing more before its transaction is aborted. Never written.
+    /// The epoch is being bumped to fence the producer before its transaction is aborted. Never written.
     PrepareEpochFence,
 }
 
@@ -42,21 +43,20 @@ use TransactionState::{
 };
 
 impl TransactionState {
-    /// All of them, by number.
+    /// All states, ordered by id.
     pub const ALL: [TransactionState; 8] =
         [Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit, CompleteAbort, Dead, PrepareEpochFence];
 
-    /// Its number in records.
+    /// Returns the value stored in records.
     pub fn id(self) -> i8 {
         self as i8
     }
 
-    /// By its number.
     pub fn from_id(id: i8) -> Option<TransactionState> {
         Self::ALL.into_iter().find(|state| state.id() == id)
     }
 
-    /// Kafka's name of it.
+    /// Returns Kafka's name of the state.
     pub fn name(self) -> &'static str {
         match self {
             Empty => "Empty",
@@ -70,7 +70,6 @@ impl TransactionState {
         }
     }
 
-    /// By its name.
     pub fn from_name(name: &str) -> Option<TransactionState> {
         Self::ALL.into_iter().find(|state| state.name() == name)
     }
@@ -79,12 +78,11 @@ impl TransactionState {
         matches!(self, PrepareCommit | PrepareAbort)
     }
 
-    /// Whether an id in this state may expire.
     pub(super) fn may_expire(self) -> bool {
         matches!(self, Empty | CompleteCommit | CompleteAbort)
     }
 
-    /// From where it may be reached.
+    /// Returns true if this state may be entered from `from`.
     pub(super) fn may_follow(self, from: TransactionState) -> bool {
         match self {
             Empty => matches!(from, Empty | CompleteCommit | CompleteAbort),
@@ -104,14 +102,14 @@ impl TransactionState {
 /// A partition of a transaction.
 pub(super) type Partition = (Arc<str>, i32);
 
-/// What is known of a transactional id.
+/// Metadata of a transactional id.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Transaction {
     pub state: TransactionState,
     pub producer_id: i64,
-    /// The producer's id before the last change, so that a retry over a change of ids is recognised.
+    /// Producer id before the last change, used to recognize a retry across a change of ids.
     pub previous_producer_id: i64,
-    /// The id that takes over when the transaction is complete, if its epochs are used up.
+    /// The id that takes over when the transaction completes, if the epochs are exhausted.
     pub next_producer_id: i64,
     pub producer_epoch: i16,
     pub last_producer_epoch: i16,
@@ -119,24 +117,24 @@ pub(super) struct Transaction {
     pub partitions: SortedSet<Partition>,
     pub start_ms: i64,
     pub update_ms: i64,
-    /// The version of transactions that the client followed with the last change.
+    /// Transaction version that the client used for the last change.
     pub client_version: i16,
 }
 
-/// An id and epoch that a producer claims to have.
+/// The producer id and epoch given in a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Claim {
     pub producer_id: i64,
     pub epoch: i16,
 }
 
-/// The last epoch is kept for fencing.
+/// Returns true if no epoch is left. The last one is reserved for fencing.
 pub(super) fn is_exhausted(epoch: i16) -> bool {
     epoch >= i16::MAX - 1
 }
 
 impl Transaction {
-    /// Of an id that nobody has used yet. Its first epoch comes with the first change.
+    /// Creates the state of an unused id. The first change assigns its first epoch.
     pub fn new(producer_id: i64, timeout_ms: i32, now_ms: i64) -> Transaction {
         Transaction {
             state: Empty,
@@ -157,20 +155,20 @@ impl Transaction {
         self.client_version >= EPOCH_BUMP_VERSION
     }
 
-    /// This, changed to `state`. What was the producer's id becomes the previous one.
+    /// Returns a copy in `state`, with the current producer id recorded as the previous one.
     fn changed(&self, state: TransactionState) -> Transaction {
         assert!(state.may_follow(self.state), "{} after {}", state.name(), self.state.name());
         Transaction { state, previous_producer_id: self.producer_id, ..self.clone() }
     }
 
-    /// The producer gets its next epoch, or the one that it got with the answer that was lost.
+    /// Bumps the producer epoch, or keeps it if the request is a retry after a lost response.
     pub fn with_next_epoch(
         &self,
         timeout_ms: i32,
         claim: Option<Claim>,
         now_ms: i64,
     ) -> Result<Transaction, ErrorCode> {
-        assert!(!is_exhausted(self.producer_epoch), "an id with epochs left");
+        assert!(!is_exhausted(self.producer_epoch), "the producer epoch must not be exhausted");
         let bumped = self.producer_epoch + 1;
         let (producer_epoch, last_producer_epoch) = match claim {
             None => (bumped, NO_PRODUCER_EPOCH),
@@ -186,7 +184,7 @@ impl Transaction {
         Ok(Transaction { producer_epoch, last_producer_epoch, ..begun })
     }
 
-    /// The producer gets another id, since all epochs of this one are used up.
+    /// Switches to a new producer id after the epochs of this one are exhausted.
     pub fn with_producer_id(
         &self,
         producer_id: i64,
@@ -209,7 +207,7 @@ impl Transaction {
         }
     }
 
-    /// More partitions take part.
+    /// Adds partitions to the transaction.
     pub fn with_partitions(
         &self,
         added: impl IntoIterator<Item = Partition>,
@@ -224,7 +222,8 @@ impl Transaction {
         Transaction { update_ms: now_ms, client_version, ..changed }
     }
 
-    /// The decision. With `nothing_added` a producer of transactions of version 2 aborts one that it has not begun.
+    /// Returns the prepared commit or abort. `nothing_added` is for a version 2 producer that aborts a
+    /// transaction without partitions.
     pub fn decided(
         &self,
         commit: bool,
@@ -244,7 +243,7 @@ impl Transaction {
         Transaction { next_producer_id, client_version, update_ms: now_ms, ..changed }
     }
 
-    /// All markers are written.
+    /// Returns the state after all markers are written.
     pub fn completed(&self, now_ms: i64) -> Transaction {
         let mut changed =
             self.changed(if self.state == PrepareCommit { CompleteCommit } else { CompleteAbort });
@@ -259,7 +258,7 @@ impl Transaction {
         }
     }
 
-    /// As a record of `__transaction_state`.
+    /// Converts to a `__transaction_state` record.
     pub fn to_value(&self) -> TransactionLogValue {
         let mut topics: Vec<PartitionsSchema> = Vec::new();
         for (topic, partition) in &self.partitions {
@@ -286,7 +285,7 @@ impl Transaction {
         }
     }
 
-    /// From a record; `None` if it is of a state that nobody writes.
+    /// Converts from a record. Returns `None` for a state that is never written.
     pub fn from_value(value: &TransactionLogValue) -> Option<Transaction> {
         let state = TransactionState::from_id(value.transaction_status)
             .filter(|state| !matches!(state, Dead | PrepareEpochFence))?;

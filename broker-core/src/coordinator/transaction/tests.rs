@@ -1,4 +1,4 @@
-//! Kafka's rules as tables, and Kafka's own records written again.
+//! Table tests of Kafka's rules, and a byte comparison with records that Kafka wrote.
 
 use alloc::sync::Arc;
 use alloc::vec;
@@ -24,7 +24,7 @@ fn part(n: i32) -> Partition {
     (Arc::from("tx"), n)
 }
 
-/// An id in a state, with epoch 5 and what goes with that.
+/// Returns an entry in `state` with epoch 5.
 fn entry(state: TransactionState, client_version: i16) -> Entry {
     let mut transaction = Transaction::new(ID, 60_000, 1_000);
     transaction.state = state;
@@ -72,7 +72,7 @@ fn who_asks_for_a_producer_id() {
         let Ok(Init::Become(next)) = used_up.init(60_000, claimed, 2_000, &mut || Ok(3000)) else { panic!() };
         assert_eq!((next.producer_id, next.producer_epoch, next.last_producer_epoch), (3000, 0, last));
         assert_eq!(next.previous_producer_id, ID);
-        // The producer that did not hear of it comes again with what it has.
+        // The producer missed the response and retries with its old epoch.
         let moved = Entry::new(next, false);
         let again = moved.init(60_000, Some(claim(i16::MAX - 1)), 2_000, &mut no_id);
         let want = if last < 0 { Err(ErrorCode::PRODUCER_FENCED) } else { Ok((3000, 0)) };
@@ -133,7 +133,7 @@ fn who_ends_a_transaction() {
     let busy = Err(ErrorCode::CONCURRENT_TRANSACTIONS);
     let fenced = Err(ErrorCode::PRODUCER_FENCED);
     let invalid = Err(ErrorCode::INVALID_TXN_STATE);
-    // Version of transactions, state, the producer's epoch, commit.
+    // Transaction version, state, producer epoch, commit.
     for (version, state, epoch, commit, want) in [
         (2, Ongoing, 5, true, decide(PrepareCommit, 6)),
         (2, Ongoing, 5, false, decide(PrepareAbort, 6)),
@@ -186,10 +186,10 @@ fn the_last_epoch_is_followed_by_another_id() {
     let complete = decided.completed(3_000);
     assert_eq!((complete.producer_id, complete.producer_epoch), (3000, 0));
     assert_eq!((complete.previous_producer_id, complete.last_producer_epoch), (ID, i16::MAX - 1));
-    // Its answer was lost.
+    // The response was lost.
     let again = Entry::new(complete, false).end(request, 4_000, &mut no_id);
     assert_eq!(again, Ok(End::Again(Claim { producer_id: 3000, epoch: 0 })));
-    // The coordinator can abort even then, and whoever comes next has another id.
+    // The coordinator can still abort, and the next producer gets a new id.
     let mut fenced = entry(Ongoing, 2);
     fenced.now.producer_epoch = i16::MAX - 1;
     let aborted = fenced.abort(2, 2_000, &mut || Ok(3000)).unwrap();
@@ -198,7 +198,7 @@ fn the_last_epoch_is_followed_by_another_id() {
     assert_eq!(fenced.abort(2, 2_000, &mut || Err(busy)), Err(busy));
 }
 
-/// What Kafka 4.3.1 did with a transaction that took longer than `transaction.timeout.ms`.
+/// Matches what Kafka 4.3.1 did with a transaction that exceeded `transaction.timeout.ms`.
 #[test]
 fn a_producer_whose_transaction_was_aborted_for_it_aborts_and_goes_on() {
     let mut open = entry(Ongoing, 2);
@@ -209,14 +209,14 @@ fn a_producer_whose_transaction_was_aborted_for_it_aborts_and_goes_on() {
     let end = |commit| EndRequest { claim: claim(5), commit, client_version: 2 };
     assert_eq!(complete.end(end(true), 4_000, &mut no_id), Err(ErrorCode::INVALID_TXN_STATE));
     assert_eq!(complete.end(end(false), 4_000, &mut no_id), Ok(End::Again(claim(6))));
-    // A transaction of version 1 has no epoch of its own to be recognised by: its producer is fenced for good.
+    // A version 1 transaction has no epoch of its own, so its producer is fenced permanently.
     let aborted = entry(Ongoing, 0).abort(0, 2_000, &mut no_id).unwrap();
     let end = EndRequest { claim: claim(5), commit: false, client_version: 0 };
     let complete = Entry::new(aborted.completed(3_000), false);
     assert_eq!(complete.end(end, 4_000, &mut no_id), Err(ErrorCode::PRODUCER_FENCED));
 }
 
-/// Whose transaction of version 1 was aborted, and who speaks version 2 by now, is recognised all the same.
+/// A producer whose version 1 transaction was aborted is still recognized after it switches to version 2.
 #[test]
 fn the_epoch_tells_an_end_that_comes_again_whatever_version_the_transaction_had() {
     let aborted = entry(Ongoing, 0).abort(1, 2_000, &mut no_id).unwrap();
@@ -229,7 +229,7 @@ fn the_epoch_tells_an_end_that_comes_again_whatever_version_the_transaction_had(
 fn a_failed_fence_is_not_repeated_with_another_epoch() {
     let mut open = entry(Ongoing, 0);
     assert_eq!(open.abort(0, 2_000, &mut no_id).unwrap().producer_epoch, 6);
-    // That could not be written.
+    // The first abort could not be written.
     assert_eq!(open.abort(0, 3_000, &mut no_id).unwrap().producer_epoch, 6);
     assert_eq!(open.now.producer_epoch, 6, "the producer is fenced all the same");
 }
@@ -249,7 +249,7 @@ fn time_is_up_only_for_what_is_open_and_ids_expire_only_when_idle() {
     }
 }
 
-/// The records of `__transaction_state-0` that Kafka wrote: key and value.
+/// Returns the keys and values that Kafka wrote to `__transaction_state-0`.
 fn kafkas_records() -> Vec<(Vec<u8>, Vec<u8>)> {
     let log = test_data::file("coordinators/broker-2/__transaction_state-0/00000000000000000000.log");
     let log = Rope::from(bytes::Bytes::from(log));
@@ -264,8 +264,8 @@ fn kafkas_records() -> Vec<(Vec<u8>, Vec<u8>)> {
     records
 }
 
-/// Each record follows from the one before it by what a producer of 4.3 asked: ours is the same, byte for byte, but for
-/// the order of a set.
+/// Each record is derived from the previous one by the request of a 4.3 producer, and must equal Kafka's byte
+/// for byte, apart from set order.
 #[test]
 fn the_records_are_kafkas() {
     let records = kafkas_records();
@@ -277,7 +277,7 @@ fn the_records_are_kafkas() {
         assert_eq!(key_of.encode_key().unwrap(), key);
         let mut value = TransactionLogValue::decode_value(&bytes).unwrap();
         assert_eq!(value.encode_value(1).unwrap(), bytes);
-        // Kafka's sets have the order of their hashes.
+        // Kafka's sets are in hash order.
         value.transaction_partitions.iter_mut().flatten().for_each(|topic| topic.partition_ids.sort());
         let bytes = value.encode_value(1).unwrap();
         let theirs = Transaction::from_value(&value).unwrap();

@@ -1,4 +1,4 @@
-//! The bytes of a file, as the pieces in which they were written.
+//! File contents, stored as the chunks in which they were written.
 
 use alloc::vec::Vec;
 
@@ -9,7 +9,7 @@ use super::super::DiskError;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Content {
     pieces: Vec<Bytes>,
-    /// The offset behind each piece.
+    /// End offset (exclusive) of each piece.
     ends: Vec<u64>,
 }
 
@@ -27,8 +27,8 @@ impl Content {
 
     pub(super) fn truncate(&mut self, len: u64) {
         while self.len() > len {
-            let end = self.ends.pop().expect("longer than len");
-            let piece = self.pieces.pop().expect("as many as ends");
+            let end = self.ends.pop().expect("non-empty content has at least one piece");
+            let piece = self.pieces.pop().expect("`pieces` and `ends` have the same length");
             let start = end - piece.len() as u64;
             if start < len {
                 self.push(piece.slice(..(len - start) as usize));
@@ -36,7 +36,7 @@ impl Content {
         }
     }
 
-    /// Gives `len` bytes from `offset` to `take`, piece by piece.
+    /// Calls `visit` for each piece that overlaps the `len` bytes at `offset`.
     pub(super) fn each(
         &self,
         offset: u64,

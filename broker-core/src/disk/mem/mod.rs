@@ -1,9 +1,11 @@
-//! A disk in memory, for tests: page cache and durable state apart, power loss, injected errors.
+//! In-memory disk for tests. It separates the page cache from durable state and supports power loss and
+//! injected errors.
 //!
-//! What was written is in the page cache at once; it is durable once a sync that began after it has completed. A name
-//! is durable once its directory was synced (or the file was put there by `replace`), whatever was synced in the file:
-//! the strictest reading of POSIX, so that a missing sync of a directory shows. The directories above it become
-//! durable with it, as they do on file systems with a journal.
+//! A write is visible in the page cache immediately, and is durable once a sync that started after it has
+//! completed. A directory entry is durable only once its directory has been synced (or the file was created
+//! by `replace`), even if the file itself was synced. This is the strictest reading of POSIX, so a missing
+//! directory sync is detected. Ancestor directories become durable along with the entry, as on journaling
+//! file systems.
 
 mod content;
 mod port;
@@ -18,7 +20,7 @@ use bytes::Bytes;
 use super::{Disk, DiskError, FileId, Ticket};
 use content::Content;
 
-/// What an injected fault strikes.
+/// The operation that an injected fault affects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Op {
     /// `open` of a path.
@@ -29,39 +31,38 @@ pub enum Op {
     Append,
     /// `truncate`.
     Truncate,
-    /// `rename`, by its old path.
+    /// `rename`, matched by the source path.
     Rename,
     /// `remove`.
     Remove,
-    /// `sync`, `sync_dir`, `replace`: the ticket comes back with the error.
+    /// `sync`, `sync_dir` and `replace`. The ticket completes with the error.
     Sync,
 }
 
-/// An error that operations on matching paths meet.
+/// An error injected into operations on matching paths.
 #[derive(Clone, Debug)]
 pub struct Fault {
-    /// The operation.
     pub op: Op,
-    /// Paths that contain this.
+    /// Substring that a path must contain to match.
     pub path_contains: String,
-    /// What the caller gets.
+    /// Error returned to the caller.
     pub error: DiskError,
-    /// So many times; then the fault is over.
+    /// Number of remaining operations to fail.
     pub times: u32,
 }
 
-/// What a power loss does to bytes that were never synced.
+/// Effect of a power loss on bytes that were never synced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unsynced {
-    /// They are gone.
+    /// All unsynced data is lost.
     Lost,
-    /// They had reached the medium by chance, names included.
+    /// All unsynced data survives, including directory entries.
     Kept,
-    /// For each file that much of what it grew by since its last sync survives, in thousandths.
+    /// Each file keeps this fraction, in thousandths, of the bytes appended since its last sync.
     Part(u32),
 }
 
-/// File ids and directory entries are numbers; an inode lives as long as something refers to it.
+/// Inode number. An inode lives as long as a directory entry or an open file refers to it.
 type Inode = u64;
 
 #[derive(Clone, Debug)]
@@ -72,7 +73,7 @@ enum Node {
 
 #[derive(Clone, Debug)]
 enum Pending {
-    /// A later one was sooner.
+    /// Superseded by a later sync that completed first.
     Done,
     File {
         inode: Inode,
@@ -101,7 +102,7 @@ impl Pending {
     }
 }
 
-/// The files of one host in memory.
+/// In-memory file system of one host.
 #[derive(Clone, Debug)]
 pub struct MemDisk {
     nodes: BTreeMap<Inode, Node>,
@@ -123,7 +124,8 @@ impl Default for MemDisk {
 }
 
 impl MemDisk {
-    /// An empty disk whose syncs complete at once: their tickets wait in [`MemDisk::take_synced`].
+    /// Creates an empty disk whose syncs complete immediately. Collect their tickets with
+    /// [`MemDisk::take_synced`].
     pub fn new() -> MemDisk {
         let root = Node::Dir { cache: BTreeMap::new(), durable: BTreeMap::new() };
         MemDisk {
@@ -138,31 +140,32 @@ impl MemDisk {
         }
     }
 
-    /// As [`MemDisk::new`], but syncs complete only through [`MemDisk::complete`] and [`MemDisk::complete_all`].
+    /// Like [`MemDisk::new`], but syncs complete only through [`MemDisk::complete`] and
+    /// [`MemDisk::complete_all`].
     pub fn manual() -> MemDisk {
         MemDisk { manual: true, ..MemDisk::new() }
     }
 
-    /// Whether syncs wait to be completed by hand.
+    /// Sets whether syncs must be completed manually.
     pub fn set_manual(&mut self, manual: bool) {
         self.manual = manual;
     }
 
-    /// The tickets whose syncs have ended since the last call, in order: each belongs into `Input::Synced`.
+    /// Returns the syncs completed since the last call, in order. Pass each to the node as `Input::Synced`.
     pub fn take_synced(&mut self) -> Vec<(Ticket, Result<(), DiskError>)> {
         self.done.drain(..).collect()
     }
 
-    /// The tickets under way, oldest first.
+    /// Returns the tickets of pending syncs, oldest first.
     pub fn pending(&self) -> Vec<Ticket> {
         self.pending.keys().copied().collect()
     }
 
-    /// Ends one sync that is under way.
+    /// Completes one pending sync.
     pub fn complete(&mut self, ticket: Ticket) {
-        let (pending, result) = self.pending.remove(&ticket).expect("a ticket under way");
+        let (pending, result) = self.pending.remove(&ticket).expect("the ticket belongs to a pending sync");
         if result.is_ok() {
-            // A later flush of the same thing covers what an earlier one is still busy with.
+            // A later sync also covers earlier pending syncs of the same file or directory.
             let mut earlier = Vec::new();
             for (_, (other, result)) in self.pending.range_mut(..ticket) {
                 if other.target() == pending.target() && result.is_ok() {
@@ -176,7 +179,7 @@ impl MemDisk {
         self.done.push_back((ticket, result));
     }
 
-    /// Ends all syncs that are under way, in order, and returns the tickets.
+    /// Completes all pending syncs in order and returns their tickets.
     pub fn complete_all(&mut self) -> Vec<(Ticket, Result<(), DiskError>)> {
         for ticket in self.pending() {
             self.complete(ticket);
@@ -184,26 +187,25 @@ impl MemDisk {
         self.take_synced()
     }
 
-    /// Adds a fault.
     pub fn inject(&mut self, fault: Fault) {
         self.faults.push(fault);
     }
 
-    /// Ends all faults.
+    /// Removes all injected faults.
     pub fn heal(&mut self) {
         self.faults.clear();
     }
 
-    /// Limits the bytes of all files together: what exceeds it fails with [`DiskError::Full`].
+    /// Limits the total size of all files. Appends beyond the limit fail with [`DiskError::Full`].
     pub fn set_capacity(&mut self, bytes: Option<u64>) {
         self.capacity = bytes;
     }
 
-    /// The process died (kill -9): open files and tickets are gone, the page cache stays.
+    /// Simulates `kill -9`: open files and tickets are dropped, and the page cache survives.
     pub fn crash(&mut self) {
         self.open.clear();
         self.done.clear();
-        // The kernel carries out what it was asked for, whether or not somebody waits.
+        // The kernel finishes pending syncs even though the process is gone.
         for (_, (pending, result)) in core::mem::take(&mut self.pending) {
             if result.is_ok() {
                 self.make_durable(pending);
@@ -211,7 +213,7 @@ impl MemDisk {
         }
     }
 
-    /// The power failed: what is durable is left, and of the rest what `unsynced` says.
+    /// Simulates a power loss: durable data survives, and `unsynced` determines what happens to the rest.
     pub fn power_loss(&mut self, unsynced: Unsynced) {
         self.open.clear();
         self.done.clear();
@@ -244,29 +246,29 @@ impl MemDisk {
         self.collect();
     }
 
-    /// Writes a whole file, durably, making its directories: to set up a test.
+    /// Writes a file durably, creating its parent directories. For test setup.
     pub fn put(&mut self, path: &str, content: impl Into<Bytes>) {
         if let Some((dir, _)) = path.rsplit_once('/') {
-            self.mkdir(dir).expect("directories can be made");
+            self.mkdir(dir).expect("no parent of the path is a regular file");
         }
         let mut whole = Content::default();
         whole.push(content.into());
         let inode = self.alloc(Node::File { cache: whole.clone(), durable: whole });
-        let (dir, name) = self.parent(path).expect("its directory was just made");
+        let (dir, name) = self.parent(path).expect("the parent directory was created above");
         let above = self.above(path);
         self.entries(dir).insert(name.to_string(), inode);
         self.make_names_durable(above);
         self.durable_entries(dir).insert(name.to_string(), inode);
     }
 
-    /// Changes a byte of a file, durably: a flipped bit on the medium.
+    /// Durably XORs one byte of a file with `mask`, to simulate bit flips on the device.
     pub fn corrupt(&mut self, path: &str, offset: u64, mask: u8) {
         let mut content = self.read_file(path).expect("the file exists").to_vec();
         content[offset as usize] ^= mask;
         self.put(path, content);
     }
 
-    /// All paths of files, sorted.
+    /// Returns the paths of all files, sorted.
     pub fn files(&self) -> Vec<String> {
         let mut found = Vec::new();
         self.walk(ROOT, "", &mut found);
@@ -293,14 +295,14 @@ impl MemDisk {
     fn entries(&mut self, dir: Inode) -> &mut BTreeMap<String, Inode> {
         match self.nodes.get_mut(&dir) {
             Some(Node::Dir { cache, .. }) => cache,
-            _ => panic!("inode {dir} is no directory"),
+            _ => panic!("inode {dir} is not a directory"),
         }
     }
 
     fn durable_entries(&mut self, dir: Inode) -> &mut BTreeMap<String, Inode> {
         match self.nodes.get_mut(&dir) {
             Some(Node::Dir { durable, .. }) => durable,
-            _ => panic!("inode {dir} is no directory"),
+            _ => panic!("inode {dir} is not a directory"),
         }
     }
 
@@ -313,7 +315,7 @@ impl MemDisk {
         Some(at)
     }
 
-    /// The directory of a path, and the last name in it.
+    /// Splits a path into its parent directory and its last component.
     fn parent<'p>(&self, path: &'p str) -> Result<(Inode, &'p str), DiskError> {
         let (dir, name) = path.rsplit_once('/').unwrap_or(("", path));
         let inode = self.lookup(dir).ok_or(DiskError::NotFound)?;
@@ -323,7 +325,7 @@ impl MemDisk {
         }
     }
 
-    /// The names of the directories on the way to `path`, without its last name.
+    /// Returns the directory entries that lead to `path`, excluding its last component.
     fn above(&self, path: &str) -> Vec<(Inode, String, Inode)> {
         let mut steps = Vec::new();
         let mut at = ROOT;
@@ -339,7 +341,8 @@ impl MemDisk {
 
     fn make_names_durable(&mut self, above: Vec<(Inode, String, Inode)>) {
         for (dir, name, inode) in above {
-            // Since renamed or removed: then the rename is what a later sync of the directory makes durable.
+            // Skip entries that were renamed or removed since. A later directory sync makes that change
+            // durable.
             if self.nodes.contains_key(&dir) && self.entries(dir).get(&name) == Some(&inode) {
                 self.durable_entries(dir).insert(name, inode);
             }
@@ -380,7 +383,7 @@ impl MemDisk {
         ticket
     }
 
-    /// Meets the first fault that matches.
+    /// Returns the error of the first matching fault, if any, and decrements its count.
     fn strike(&mut self, op: Op, path: &str) -> Result<(), DiskError> {
         let hit =
             self.faults.iter_mut().find(|f| f.op == op && f.times > 0 && path.contains(&f.path_contains));
@@ -394,18 +397,19 @@ impl MemDisk {
     }
 
     fn file(&self, file: FileId) -> &(Inode, String) {
-        self.open.get(&file.0).expect("an open file of this process")
+        self.open.get(&file.0).expect("the file id refers to an open file")
     }
 
     fn content(&mut self, file: FileId) -> &mut Content {
         let inode = self.file(file).0;
         match self.nodes.get_mut(&inode) {
             Some(Node::File { cache, .. }) => cache,
-            _ => panic!("an open file is a file"),
+            _ => panic!("an open file id refers to a directory or a freed inode"),
         }
     }
 
-    /// Frees what no name, durable or not, and no open file refers to: for those who measure memory.
+    /// Frees inodes that no directory entry (durable or cached) and no open file refers to. Useful when
+    /// measuring memory.
     pub fn collect(&mut self) {
         let mut reached = BTreeMap::new();
         let mut todo: Vec<Inode> = self.open.values().map(|(inode, _)| *inode).collect();

@@ -1,4 +1,4 @@
-//! The port: what a node does with its files. Injected faults strike here.
+//! The `Disk` implementation of `MemDisk`, where injected faults take effect.
 
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
@@ -34,7 +34,7 @@ impl Disk for MemDisk {
 
     fn close(&mut self, file: FileId) {
         let was = self.open.remove(&file.0);
-        assert!(was.is_some(), "a file is closed once");
+        assert!(was.is_some(), "closed a file that is not open");
     }
 
     fn mkdir(&mut self, path: &str) -> Result<(), DiskError> {
@@ -149,7 +149,8 @@ impl Disk for MemDisk {
         let mut whole = Content::default();
         whole.push(content);
         let (dir, name) = self.parent(path).expect("replace: the directory exists");
-        // Renamed only once it is synced: whenever the new name survives, so does the whole content.
+        // The temporary file is synced before the rename, so if the new name survives, the full content does
+        // too.
         let inode = self.alloc(Node::File { cache: whole.clone(), durable: whole });
         self.entries(dir).insert(name.to_string(), inode);
         let above = self.above(path);

@@ -1,4 +1,4 @@
-//! Copying what stays of a group of segments, and putting it in their place.
+//! Copies the retained records of a group of segments into a new segment, and swaps it in.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -19,32 +19,32 @@ use super::{Cleaned, Cleaning, CleaningStep, DECOMPRESSED_LIMIT, Stage, read_bat
 use crate::disk::{Disk, DiskError};
 use crate::mutant::Mutant;
 
-/// A group of segments that is becoming one.
+/// State of merging a group of segments into one.
 #[derive(Clone, Debug)]
 pub(super) struct Copying {
-    /// Their base offsets, ascending.
+    /// Base offsets of the source segments, ascending.
     group: Vec<i64>,
-    /// Which of them is read, from where on.
+    /// Index in `group` of the segment being read. `position` is the read position within it.
     at: usize,
     position: u32,
-    /// The new one.
+    /// The segment being written.
     pub segment: Segment,
 }
 
-/// The files of a segment that the cleaner writes.
+/// Extensions of the segment files that the cleaner writes.
 const WRITTEN: [&str; 4] = ["txnindex", "timeindex", "index", "log"];
 
 impl Log {
-    /// Makes the files for the next group.
+    /// Creates the `.cleaned` files for the next group.
     pub(super) fn begin_group(
         &mut self,
         cleaning: &mut Cleaning,
         disk: &mut dyn Disk,
     ) -> Result<(), LogError> {
-        let group = cleaning.groups.pop_front().expect("there is a group");
+        let group = cleaning.groups.pop_front().expect("the pass has a group left to clean");
         let base = group[0];
         for ext in WRITTEN {
-            // Of a pass that an error ended.
+            // Remove leftovers of a pass that failed.
             remove_if_exists(disk, &path(&self.dir, base, &alloc::format!("{ext}.cleaned")))?;
         }
         let segment = Segment::open_as(disk, &self.dir, base, ".cleaned", cleaning.now_ms)?;
@@ -101,7 +101,7 @@ impl Log {
                     batch.header
                 }
                 Kept::Rewritten(bytes) => {
-                    let header = BatchHeader::parse(&bytes).expect("it was just written");
+                    let header = BatchHeader::parse(&bytes).expect("a rewritten batch has a valid header");
                     pieces.push(bytes);
                     header
                 }
@@ -112,7 +112,7 @@ impl Log {
         if !metas.is_empty() {
             let bytes: u64 = metas.iter().map(|meta| u64::from(meta.size)).sum();
             if u64::from(copying.segment.size) + bytes > i32::MAX as u64 {
-                return Err(LogError::Malformed { path: log_path, why: "a segment above 2 GiB".into() });
+                return Err(LogError::Malformed { path: log_path, why: "the cleaned segment exceeds 2 GiB".into() });
             }
             let written = copying.segment.append(disk, &self.config, now.wall_ms, &pieces, &metas);
             written.map_err(at(&log_path))?;
@@ -121,7 +121,7 @@ impl Log {
         Ok(read)
     }
 
-    /// All is copied: it becomes durable, names included.
+    /// Syncs the new segment and its directory after the last batch has been copied.
     fn finish_group(
         &mut self,
         cleaning: &mut Cleaning,
@@ -134,7 +134,7 @@ impl Log {
         let txn_path = path(&self.dir, base, "txnindex.cleaned");
         let kept = core::mem::take(&mut cleaning.txns.kept);
         copying.segment.txns = TxnIndex::write(disk, &txn_path, kept).map_err(at(&txn_path))?;
-        let last = copying.group.last().expect("a group is not empty");
+        let last = copying.group.last().expect("a group has at least one segment");
         copying.segment.modified_ms = self.segments[self.segment_of(*last)].modified_ms;
         copying.segment.mark_dirty();
         copying.segment.sync(disk, |ticket| cleaning.tickets.push(ticket));
@@ -150,7 +150,8 @@ impl Log {
         }
     }
 
-    /// The new segment is durable: from the moment that its new names are, opening the log would put it in place.
+    /// Renames the durable `.cleaned` files to `.swap`. Once the rename is durable, opening the log would
+    /// complete the swap.
     pub(super) fn name_swap(
         &mut self,
         cleaning: &mut Cleaning,
@@ -176,7 +177,7 @@ impl Log {
         Ok(())
     }
 
-    /// Puts the new segment in the place of the old ones.
+    /// Replaces the old segments with the new one.
     pub(super) fn swap(
         &mut self,
         cleaning: &mut Cleaning,
@@ -191,7 +192,7 @@ impl Log {
         let mut new = segment;
         new.forget_first_timestamp();
         let gone: Vec<Segment> = self.segments.splice(first..first + group.len(), [new]).collect();
-        assert!(gone.iter().map(|s| s.base).eq(group.iter().copied()), "{}: the group is there", self.dir);
+        assert!(gone.iter().map(|s| s.base).eq(group.iter().copied()), "{}: the replaced segments differ from the cleaned group", self.dir);
         self.retire(now, disk, &gone)?;
         self.rename_written(base, ".swap", "", disk)?;
         let ticket = disk.sync_dir(&self.dir);
@@ -210,7 +211,7 @@ impl Log {
     }
 }
 
-/// What stays of a batch.
+/// Result of filtering one batch.
 enum Kept {
     Nothing,
     Whole,
@@ -218,7 +219,7 @@ enum Kept {
 }
 
 impl Cleaning {
-    /// What stays of a batch; of the last one of a group something does.
+    /// Filters a batch. The last batch of a group (`last`) is always retained, even if it becomes empty.
     fn keep(
         &mut self,
         batch: &Batch,
@@ -253,7 +254,7 @@ impl Cleaning {
         if kept == header.record_count && !new_horizon {
             return Ok(Kept::Whole);
         }
-        // What is written anew gets a new CRC: damage must not be hidden by it.
+        // A rewritten batch gets a new CRC, which must not mask existing corruption.
         batch.check_crc(codecs)?;
         let horizon =
             if new_horizon { Some(self.now_ms.saturating_add(delete_retention_ms)) } else { horizon };
@@ -284,7 +285,7 @@ impl Cleaning {
     }
 }
 
-/// The headers of a record, as a builder takes them.
+/// Record headers in the form that `BatchBuilder` accepts.
 type HeaderRefs<'h> = SmallVec<[(&'h str, Option<&'h [u8]>); 4]>;
 
 fn add(builder: &mut BatchBuilder, header: &BatchHeader, record: &Record<'_>) {
@@ -294,7 +295,7 @@ fn add(builder: &mut BatchBuilder, header: &BatchHeader, record: &Record<'_>) {
     builder.append_at(delta, record.timestamp, record.key, record.value, &headers);
 }
 
-/// All but the records of a batch that is written anew.
+/// Returns the header fields for a rewritten batch.
 fn options(header: &BatchHeader, delete_horizon: Option<i64>) -> Result<BatchOptions, BatchError> {
     Ok(BatchOptions {
         base_offset: header.base_offset,
@@ -313,7 +314,7 @@ fn options(header: &BatchHeader, delete_horizon: Option<i64>) -> Result<BatchOpt
     })
 }
 
-/// A batch without its records: it still says which offsets and sequence numbers were used.
+/// Returns the batch without its records. The header still preserves its offsets and sequence numbers.
 fn emptied(header: &BatchHeader, codecs: &dyn Codecs) -> Bytes {
     let attributes = Attributes::new(
         Compression::None,

@@ -1,18 +1,19 @@
-//! Compaction of one log: Kafka's `Cleaner`, in steps.
+//! Incremental compaction of one log (Kafka's `Cleaner`).
 //!
-//! A pass first learns the last offset of each key in the dirty part ([`OffsetMap`], bounded; what does not fit is left
-//! to the next pass), then copies the segments up to there, group by group, without the records that a later one
-//! replaces. Offsets stay. Tombstones and the markers of transactions without data go after `delete.retention.ms`, as of
-//! the delete horizon that the first pass that saw them wrote into their batch (KIP-534); aborted transactions go at
-//! once. The last batch of each producer stays, empty if need be, since sequence numbers follow from it.
+//! A pass first builds an [`OffsetMap`] with the last offset of each key in the dirty section. The map is
+//! bounded; records that do not fit are left to the next pass. The pass then copies the segments up to that
+//! point, group by group, and drops superseded records. Offsets are preserved. Tombstones and markers of
+//! empty transactions are removed after `delete.retention.ms`, based on the delete horizon that the first
+//! pass over them wrote into their batch (KIP-534). Records of aborted transactions are removed immediately.
+//! The last batch of each producer is retained, even if empty, to preserve its sequence numbers.
 //!
 //! A group's new segment is written as `.cleaned` files. Once these are durable they are renamed to `.swap`, and once
 //! the names are durable the old files are renamed to `.deleted` and the new ones lose their suffix. A crash at any
 //! instant leaves the old segments or the new one: opening the log removes `.cleaned` files and completes swaps.
 //!
-//! Each call of [`Log::clean_step`] reads or writes a bounded number of bytes. What cuts the log meanwhile ends the
-//! pass. In one thing more is kept than Kafka keeps: the last batch of a group stays, empty if need be, so that segments
-//! join and recovery can tell a segment that is missing.
+//! Each call of [`Log::clean_step`] reads or writes a bounded number of bytes. Truncation or segment deletion
+//! aborts the pass. Unlike in Kafka, the last batch of a group is always retained, even if empty, so that
+//! segments stay contiguous and recovery can detect a missing segment.
 
 mod copy;
 mod txns;
@@ -32,79 +33,79 @@ use crate::mutant::Mutants;
 use copy::Copying;
 use txns::CleanedTxns;
 
-/// A batch is never decompressed to more than a request may have.
+/// Maximum decompressed size of a batch, equal to the maximum request size.
 const DECOMPRESSED_LIMIT: usize = 100 << 20;
 
-/// No record is shorter: its length, attributes, deltas, and the lengths of key, value and headers.
+/// Minimum size of a record: length, attributes, deltas, and the lengths of key, value and headers.
 const MIN_RECORD: usize = 7;
 
-/// What a pass may use.
+/// Resource limits of a cleaner pass.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CleaningTerms {
-    /// Bytes that a step reads: `log.cleaner.io.buffer.size`.
+    /// Bytes read per step: `log.cleaner.io.buffer.size`.
     pub step_bytes: usize,
-    /// What the map of keys may take: a thread's share of `log.cleaner.dedupe.buffer.size`.
+    /// Memory for the offset map: one thread's share of `log.cleaner.dedupe.buffer.size`.
     pub dedupe_bytes: u64,
-    /// How much of it may be filled, in millionths: `log.cleaner.io.buffer.load.factor`.
+    /// Maximum load of the offset map, in millionths: `log.cleaner.io.buffer.load.factor`.
     pub fill: u64,
 }
 
-/// How much of a log there is to clean.
+/// The section of a log that can be cleaned (Kafka's `LogToClean`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Dirtiness {
-    /// The first offset that no pass has seen.
+    /// First offset that has not been cleaned yet.
     pub first_dirty: i64,
-    /// Where the cleanable part ends.
+    /// End offset (exclusive) of the cleanable section.
     pub end: i64,
-    /// The share of what is dirty, in millionths.
+    /// Dirty ratio, in millionths.
     pub ratio: u64,
-    /// Whether `min.cleanable.dirty.ratio` or `max.compaction.lag.ms` ask for a pass.
+    /// True if `min.cleanable.dirty.ratio` or `max.compaction.lag.ms` requires a pass.
     pub due: bool,
 }
 
-/// What a step did.
+/// Result of one cleaner step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CleaningStep {
-    /// It read so many bytes.
+    /// The step read this number of bytes.
     Worked(usize),
-    /// The pass goes on once what it wrote is durable.
+    /// The pass is waiting for its writes to become durable.
     Waiting,
-    /// The pass is over.
+    /// The pass completed.
     Done(Cleaned),
-    /// There is no pass: something has cut the log.
+    /// No pass is running, because truncation or segment deletion aborted it.
     Ended,
 }
 
-/// What a pass did.
+/// Result of a completed pass.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Cleaned {
-    /// The first offset that is dirty from now on.
+    /// The new first dirty offset.
     pub first_dirty: i64,
-    /// The bytes of the segments that were cleaned.
+    /// Size of the cleaned segments before the pass.
     pub bytes_before: u64,
-    /// The bytes that are left of them.
+    /// Size of the cleaned segments after the pass.
     pub bytes_after: u64,
 }
 
-/// A pass that is under way.
+/// State of a running cleaner pass.
 #[derive(Clone, Debug)]
 pub(super) struct Cleaning {
     step_bytes: usize,
-    /// The wall clock as the pass began: Kafka's `currentTime`.
+    /// Wall-clock time at the start of the pass: Kafka's `currentTime`.
     now_ms: i64,
     first_dirty: i64,
-    /// Where the cleanable part ends.
+    /// End offset (exclusive) of the cleanable section.
     limit: i64,
     map: OffsetMap,
-    /// What lies behind was not learned.
+    /// Last offset covered by `map`.
     latest: i64,
     txns: CleanedTxns,
-    /// Each producer's epoch and the end of its last batch.
+    /// Epoch and last offset of each producer.
     last_records: BTreeMap<i64, (i16, Option<i64>)>,
     stage: Stage,
-    /// Base offsets of segments that become one, for the groups to come.
+    /// Remaining groups, each given as the base offsets of the segments to merge.
     groups: VecDeque<Vec<i64>>,
-    /// What the stage waits for.
+    /// Syncs that the current stage is waiting for.
     tickets: Vec<Ticket>,
     bytes_before: u64,
     bytes_after: u64,
@@ -113,15 +114,15 @@ pub(super) struct Cleaning {
 
 #[derive(Clone, Debug)]
 enum Stage {
-    /// Learning the keys from here on.
+    /// Building the offset map, continuing at this segment and position.
     Mapping {
         base: i64,
         position: u32,
     },
     Copying(Box<Copying>),
-    /// `.cleaned` files become durable.
+    /// Waiting for the `.cleaned` files to become durable.
     Syncing(Box<Copying>),
-    /// The names `.swap` become durable.
+    /// Waiting for the rename to `.swap` to become durable.
     Swapping(Box<Copying>),
     Idle,
 }
@@ -131,7 +132,7 @@ impl Cleaning {
         self.tickets.retain(|t| *t != ticket);
     }
 
-    /// Whether batches are the newest of their producer.
+    /// Returns true if this is the last batch of its producer.
     fn holds_last_record(&self, header: &wire::batch::BatchHeader) -> bool {
         match self.last_records.get(&header.producer_id) {
             Some((_, Some(offset))) => header.last_offset() == *offset,
@@ -141,7 +142,7 @@ impl Cleaning {
     }
 }
 
-/// Reads whole batches from a position on: as many as fit, one at least.
+/// Reads as many complete batches from `position` as fit into `limit` bytes, but at least one.
 fn read_batches(
     disk: &mut dyn Disk,
     segment: &Segment,
@@ -157,31 +158,32 @@ fn read_batches(
     let mut rope = Rope::new();
     disk.read(segment.log, u64::from(position), len, &mut rope).map_err(|error| at(&log_path())(error))?;
     let batches: Result<Vec<Batch>, _> = Batches::new(&rope).collect();
-    batches.map_err(|error| corrupt(alloc::format!("{error} behind {position}")))
+    batches.map_err(|error| corrupt(alloc::format!("{error} after position {position}")))
 }
 
 impl Log {
-    /// The first offset that no pass has seen, as `cleaner-offset-checkpoint` has it; absent before the first pass.
+    /// Returns the first dirty offset, as stored in `cleaner-offset-checkpoint`, or `None` before the first
+    /// pass.
     pub fn cleaned_to(&self) -> Option<i64> {
         self.cleaned_to
     }
 
-    /// What `cleaner-offset-checkpoint` says, once, after the log was opened.
+    /// Restores the offset from `cleaner-offset-checkpoint`. Called once, after the log is opened.
     pub fn set_cleaned_to(&mut self, offset: Option<i64>) {
         self.cleaned_to = offset;
     }
 
-    /// Whether a pass is under way.
+    /// Returns true if a cleaner pass is running.
     pub fn is_cleaning(&self) -> bool {
         self.cleaning.is_some()
     }
 
-    /// Whether a pass waits for the disk.
+    /// Returns true if a cleaner pass is waiting for a sync.
     pub fn cleaning_waits(&self) -> bool {
         self.cleaning.as_ref().is_some_and(|cleaning| !cleaning.tickets.is_empty())
     }
 
-    /// How much there is to clean; `None` if there is nothing.
+    /// Returns the cleanable section, or `None` if there is nothing to clean.
     pub fn dirtiness(&mut self, now_ms: i64, disk: &mut dyn Disk) -> Result<Option<Dirtiness>, LogError> {
         let first_dirty = self.first_dirty();
         let limit = self.first_uncleanable(first_dirty, now_ms);
@@ -202,13 +204,14 @@ impl Log {
         Ok(Some(Dirtiness { first_dirty, end, ratio, due }))
     }
 
-    /// A checkpoint that is not of this log counts for nothing.
+    /// Returns the first dirty offset. A checkpoint outside of the log's range is ignored.
     fn first_dirty(&self) -> i64 {
         let start = self.log_start_offset;
         self.cleaned_to.filter(|to| (start..=self.next_offset).contains(to)).unwrap_or(start)
     }
 
-    /// Neither the active segment is cleaned, nor what transactions may still change, nor what is too young.
+    /// Returns the first offset that must not be cleaned. Excludes the active segment, offsets from the last
+    /// stable offset on, and segments within `min.compaction.lag.ms`.
     fn first_uncleanable(&self, first_dirty: i64, now_ms: i64) -> i64 {
         let limit = self.last_stable_offset().min(self.active().base);
         let lag = self.config.min_compaction_lag_ms;
@@ -221,7 +224,7 @@ impl Log {
         young.map_or(limit, |segment| limit.min(segment.base))
     }
 
-    /// Whether the oldest of what is dirty is older than `max.compaction.lag.ms`.
+    /// Returns true if the oldest dirty data is older than `max.compaction.lag.ms`.
     fn overdue(&mut self, from: usize, now_ms: i64, disk: &mut dyn Disk) -> Result<bool, LogError> {
         let until = now_ms.saturating_sub(self.config.max_compaction_lag_ms.max(0));
         if until <= 0 {
@@ -237,11 +240,11 @@ impl Log {
         Ok(false)
     }
 
-    /// Begins a pass over what [`Log::dirtiness`] has told.
+    /// Starts a pass over a section returned by [`Log::cleanable_range`].
     pub fn begin_cleaning(&mut self, now_ms: i64, dirt: &Dirtiness, terms: CleaningTerms) {
-        assert!(self.cleaning.is_none(), "{}: one pass at a time", self.dir);
+        assert!(self.cleaning.is_none(), "{}: a cleaner pass is already running", self.dir);
         let base = self.segments[self.segment_of(dirt.first_dirty)].base;
-        // There are no more keys than offsets.
+        // The number of offsets bounds the number of keys.
         let most = u64::try_from(dirt.end - dirt.first_dirty).unwrap_or(0);
         self.cleaning = Some(Box::new(Cleaning {
             step_bytes: terms.step_bytes.max(1),
@@ -261,7 +264,7 @@ impl Log {
         }));
     }
 
-    /// The next step of a pass. After an error the pass is over, and the log is as it was.
+    /// Runs the next step of the pass. An error aborts the pass and leaves the log unchanged.
     pub fn clean_step(
         &mut self,
         now: Now,
@@ -278,7 +281,7 @@ impl Log {
             Stage::Copying(copying) => self.copy_step(&mut cleaning, copying, now, disk, codecs),
             Stage::Syncing(copying) => self.name_swap(&mut cleaning, copying, disk),
             Stage::Swapping(copying) => self.swap(&mut cleaning, *copying, now, disk),
-            Stage::Idle => unreachable!("a pass has a stage"),
+            Stage::Idle => unreachable!("a cleaner pass is only idle during a step"),
         };
         match step {
             Ok(CleaningStep::Done(cleaned)) => {
@@ -297,7 +300,7 @@ impl Log {
         }
     }
 
-    /// Learns the keys of the next batches; at the end, what is to be copied.
+    /// Adds the keys of the next batches to the offset map. Plans the copy phase when the map is complete.
     fn map_step(
         &mut self,
         cleaning: &mut Cleaning,
@@ -320,7 +323,7 @@ impl Log {
             cleaning.stage = Stage::Mapping { base, position: position + read as u32 };
             return Ok(CleaningStep::Worked(read));
         }
-        // What is compacted away may leave a gap before the next segment.
+        // Earlier compaction may have left a gap before the next segment.
         let next = self.segments[i + 1].base;
         cleaning.latest = cleaning.latest.max(next - 1);
         cleaning.stage = Stage::Mapping { base: next, position: 0 };
@@ -330,7 +333,7 @@ impl Log {
         Ok(CleaningStep::Worked(0))
     }
 
-    /// The keys are known: which segments become which, and the first copy.
+    /// Groups the segments once the offset map is complete, and starts copying the first group.
     fn plan(&mut self, cleaning: &mut Cleaning, disk: &mut dyn Disk) -> Result<(), LogError> {
         let end = cleaning.latest + 1;
         let count = self.segments.partition_point(|s| s.base < end.min(cleaning.limit));
@@ -357,7 +360,7 @@ impl Log {
         self.begin_group(cleaning, disk)
     }
 
-    /// Ends a pass before its time: what was not yet put in place is removed.
+    /// Aborts the running pass and removes files that have not been swapped in.
     pub(super) fn end_cleaning(&mut self, disk: &mut dyn Disk) -> Result<(), LogError> {
         match self.cleaning.take() {
             Some(cleaning) => self.discard(&cleaning.stage, disk),
@@ -365,7 +368,7 @@ impl Log {
         }
     }
 
-    /// Removes the files of a group that was not finished.
+    /// Removes the files of an unfinished group.
     fn discard(&mut self, stage: &Stage, disk: &mut dyn Disk) -> Result<(), LogError> {
         let (Stage::Copying(copying) | Stage::Syncing(copying) | Stage::Swapping(copying)) = stage else {
             return Ok(());
@@ -383,7 +386,7 @@ impl Log {
 }
 
 impl Cleaning {
-    /// Learns the keys of a batch. Whether it had room for them: if not, nothing of it counts.
+    /// Adds the keys of a batch to the offset map. Returns false, without adding any, if they do not fit.
     fn learn(
         &mut self,
         batch: &Batch,
@@ -406,8 +409,8 @@ impl Cleaning {
             let records = batch.records(codecs, DECOMPRESSED_LIMIT);
             let records = records.map_err(|error| corrupt(alloc::format!("{error}")))?;
             if full {
-                // One batch at least is learned, or no pass would ever get further. What it says of itself is bounded by
-                // what it can hold.
+                // Map at least one batch, or no pass would ever make progress. The header's record count is
+                // capped by the number of records that the batch's bytes can hold.
                 self.map
                     .make_room((header.record_count as usize).min(records.bytes().len() / MIN_RECORD + 1));
             }

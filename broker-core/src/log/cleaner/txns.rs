@@ -1,4 +1,4 @@
-//! Which transactions a cleaning meets: Kafka's `CleanedTransactionMetadata`.
+//! Tracks transactions during a cleaner pass (Kafka's `CleanedTransactionMetadata`).
 
 use alloc::vec::Vec;
 use wire::Codecs;
@@ -8,16 +8,18 @@ use wire::sorted::{SortedMap, SortedSet};
 
 use super::DECOMPRESSED_LIMIT;
 
-/// The transactions of the batches so far, which come in the order of their offsets.
+/// Transaction state of the batches read so far. Batches must be passed in offset order.
 #[derive(Clone, Debug, Default)]
 pub(super) struct CleanedTxns {
-    /// Aborted ones that have not begun, the first one last.
+    /// Aborted transactions that have not been reached yet, in descending order of first offset.
     to_come: Vec<AbortedTxn>,
-    /// Aborted ones that are open, by producer, and whether data of them was met.
+    /// Ongoing aborted transactions by producer id, each with a flag that is set once one of its data batches
+    /// was read.
     aborted: SortedMap<i64, (AbortedTxn, bool)>,
-    /// Producers of the other ones of which data was met.
+    /// Producers for which data of a non-aborted transaction was read.
     committed: SortedSet<i64>,
-    /// Aborted ones of which there was data: readers have to know them for one more pass.
+    /// Aborted transactions that still had data. They stay in the index for one more pass because readers
+    /// need them.
     pub kept: Vec<AbortedTxn>,
 }
 
@@ -29,12 +31,12 @@ impl CleanedTxns {
 
     fn begin_up_to(&mut self, offset: i64) {
         while self.to_come.last().is_some_and(|txn| txn.first_offset <= offset) {
-            let txn = self.to_come.pop().expect("there is a last");
+            let txn = self.to_come.pop().expect("the loop condition checked that a transaction is left");
             self.aborted.insert(txn.producer_id, (txn, false));
         }
     }
 
-    /// A batch that is no marker: whether it belongs to an aborted transaction.
+    /// Records a data batch. Returns true if it belongs to an aborted transaction.
     pub fn data(&mut self, header: &BatchHeader) -> bool {
         self.begin_up_to(header.last_offset());
         if !header.is_transactional() {
@@ -52,7 +54,7 @@ impl CleanedTxns {
         }
     }
 
-    /// A marker: whether no data of its transaction is left.
+    /// Records a marker. Returns true if its transaction has no data left.
     pub fn marker(&mut self, batch: &Batch, codecs: &dyn Codecs) -> bool {
         let header = &batch.header;
         self.begin_up_to(header.last_offset());
@@ -67,7 +69,7 @@ impl CleanedTxns {
                 _ => true,
             },
             Some(ControlRecord::Commit(_)) => !self.committed.remove(&header.producer_id),
-            // What another pass has emptied was kept for its producer's sake alone.
+            // An earlier pass emptied this batch and retained it only for the producer's state.
             None if header.record_count == 0 => true,
             _ => false,
         }

@@ -1,9 +1,9 @@
-//! What a batch says of its producer and, if it is a marker, of the transaction that it ends.
+//! Producer fields of a batch and, for a marker, the outcome of its transaction.
 
 use wire::Rope;
 use wire::batch::{BatchHeader, ControlRecord, RecordIter};
 
-/// What a batch of a producer says of itself.
+/// The producer-related fields of a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::log) struct ProducerBatch {
     pub id: i64,
@@ -13,11 +13,11 @@ pub(in crate::log) struct ProducerBatch {
     pub timestamp: i64,
     pub transactional: bool,
     pub control: bool,
-    /// What a control batch says; absent where compaction has emptied it.
+    /// Content of a control batch; `None` if compaction has emptied it.
     pub marker: Option<Marker>,
 }
 
-/// The end of a transaction.
+/// A commit or abort marker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::log) struct Marker {
     pub commit: bool,
@@ -25,7 +25,7 @@ pub(in crate::log) struct Marker {
 }
 
 impl Marker {
-    /// Of a control batch, whose records are never compressed.
+    /// Parses a control batch. Its records are never compressed.
     fn read(header: &BatchHeader, batch: &Rope) -> Option<Marker> {
         let at = wire::batch::HEADER_LEN;
         let records = batch.slice(at, batch.len() - at).to_bytes();
@@ -40,7 +40,7 @@ impl Marker {
 }
 
 impl ProducerBatch {
-    /// Of a whole batch that carries a producer id.
+    /// Parses a complete batch, including its marker. Returns `None` if it has no producer id.
     pub fn read(header: &BatchHeader, batch: &Rope) -> Option<ProducerBatch> {
         let mut producer = ProducerBatch::of(header)?;
         if producer.control {
@@ -49,7 +49,7 @@ impl ProducerBatch {
         Some(producer)
     }
 
-    /// Of a batch that carries a producer id, without what a marker says.
+    /// Reads only the header, leaving `marker` unset. Returns `None` if the batch has no producer id.
     pub fn of(header: &BatchHeader) -> Option<ProducerBatch> {
         header.has_producer_id().then(|| ProducerBatch {
             id: header.producer_id,

@@ -1,14 +1,15 @@
-//! What a partition knows of its producers: Kafka's `ProducerStateManager`.
+//! Producer state of a partition: Kafka's `ProducerStateManager`.
 //!
-//! For each producer id its epoch, the sequence ranges of its last five batches, and where they lie. A batch that comes
-//! again is answered with its first offset and not appended; a gap in the sequence is refused (KIP-98, KIP-360). The
-//! state is a function of the log: after a restart or a truncation it is read from the nearest snapshot and the batches
-//! behind it. A snapshot keeps only the last batch of each producer, so older duplicates are unknown after a restart.
+//! For each producer id, it stores the epoch and the sequence ranges and offsets of the last five batches. A
+//! duplicate batch is acknowledged with its original offset and not appended again; a sequence gap is
+//! rejected (KIP-98, KIP-360). The state is derived from the log: after a restart or truncation it is rebuilt
+//! from the nearest snapshot and the batches after it. A snapshot contains only the last batch of each
+//! producer, so older duplicates are not detected after a restart.
 //!
-//! Beside it stand the transactions: which are open and where they begin, and which are ended by a marker that is not
-//! yet replicated. The smallest of their first offsets bounds what readers of committed transactions may see. The first
-//! batch of a transaction must have been verified with the transaction coordinator (KIP-890): a [`Guard`] stands for
-//! one such verification, and is worth nothing once anything of that producer was appended.
+//! The module also tracks open transactions and completed ones whose marker is not yet replicated. The
+//! smallest of their first offsets limits what `read_committed` consumers can see. The first batch of a
+//! transaction must be verified with the transaction coordinator (KIP-890). A [`VerificationGuard`]
+//! represents one such verification, and becomes invalid once a batch of that producer is appended.
 
 mod batch;
 mod snapshot;
@@ -21,12 +22,12 @@ pub(super) use batch::ProducerBatch;
 pub(super) use snapshot::{snapshot_offset, snapshot_offsets};
 use wire::batch::increment_sequence;
 
-/// So many batches of a producer are remembered: the most that a client may have in flight.
+/// Number of batches retained per producer, equal to a client's maximum number of in-flight requests.
 const REMEMBERED: usize = 5;
 const NO_SEQUENCE: i32 = -1;
 const NO_EPOCH: i16 = -1;
 
-/// A batch that was appended.
+/// Sequence and offset range of an appended batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Appended {
     first_sequence: i32,
@@ -36,7 +37,6 @@ struct Appended {
     timestamp: i64,
 }
 
-/// One producer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Producer {
     epoch: i16,
@@ -63,7 +63,7 @@ impl Producer {
     }
 }
 
-/// A batch that lies in the log already.
+/// The original of a duplicate batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Duplicate {
     pub first_offset: i64,
@@ -71,32 +71,32 @@ pub(super) struct Duplicate {
     pub timestamp: i64,
 }
 
-/// Why a producer's batch or marker is refused.
+/// Reason for rejecting a producer's batch or marker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Refused {
-    /// A producer with a later epoch has taken over.
+    /// The producer was fenced by a newer epoch.
     StaleEpoch { known: i16 },
-    /// The sequence does not continue.
+    /// The sequence number does not follow the last one.
     OutOfOrder { last: i32 },
-    /// The first batch of a new epoch does not begin at 0.
+    /// The first batch of a new epoch does not start at sequence 0.
     NewEpochNotAtZero { known: i16 },
-    /// The first sequence of a producer of which nothing is known must be 0 with transactions of version 2.
+    /// With transaction version 2, a producer without state must start at sequence 0.
     UnknownNotAtZero,
-    /// A batch with a smaller sequence was seen first, and is not yet appended.
+    /// A batch with a lower sequence arrived earlier and has not been appended yet.
     Overtaken { lowest: i32 },
-    /// It belongs to no transaction that the coordinator is known to know of.
+    /// The batch's transaction has not been verified with the coordinator.
     Unverified,
-    /// It belongs to no transaction while one of its producer is open.
+    /// The batch is non-transactional, but its producer has an open transaction.
     NotTransactional,
-    /// A later coordinator has taken over.
+    /// The marker's coordinator was fenced by a newer epoch.
     StaleCoordinator { known: i32 },
 }
 
-/// Stands for one verification of a producer's transaction with its coordinator.
+/// Token for one verification of a producer's transaction with its coordinator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Guard(u64);
 
-/// What an append knows of its transaction.
+/// Verification status of the transaction that an append belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub enum Verification {
     /// `transaction.partition.verification.enable` is off.
@@ -104,11 +104,11 @@ pub enum Verification {
     Off,
     /// Only a transaction that is open in this partition may be continued.
     Required,
-    /// The coordinator has answered for this guard.
+    /// The coordinator confirmed the verification with this guard.
     Verified(Guard),
 }
 
-/// A producer whose transaction is being verified.
+/// State of a verification in progress (Kafka's `VerificationStateEntry`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Unverified {
     guard: Guard,
@@ -118,7 +118,7 @@ struct Unverified {
     supports_epoch_bump: bool,
 }
 
-/// A transaction that a marker has ended.
+/// A transaction completed by a marker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct CompletedTxn {
     pub producer_id: i64,
@@ -126,16 +126,15 @@ pub(super) struct CompletedTxn {
     /// The marker's offset.
     pub last_offset: i64,
     pub commit: bool,
-    /// The last stable offset once it is ended and replicated, as the transaction index has it.
+    /// Last stable offset once this transaction is complete and replicated, as stored in the transaction
+    /// index.
     pub last_stable_offset: i64,
 }
 
-/// A producer, as DescribeProducers shows it.
+/// A producer as reported by DescribeProducers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ActiveProducer {
-    /// Its id.
     pub producer_id: i64,
-    /// Its epoch.
     pub producer_epoch: i16,
     /// The last sequence, -1 for none.
     pub last_sequence: i32,
@@ -143,7 +142,7 @@ pub struct ActiveProducer {
     pub last_timestamp: i64,
     /// The coordinator's epoch in its last marker, -1 for none.
     pub coordinator_epoch: i32,
-    /// Where its open transaction begins.
+    /// First offset of the producer's open transaction.
     pub transaction_first_offset: Option<i64>,
 }
 
@@ -151,19 +150,18 @@ pub struct ActiveProducer {
 #[derive(Clone, Debug)]
 pub(super) struct Producers {
     by_id: BTreeMap<i64, Producer>,
-    /// The state covers everything below.
+    /// End offset (exclusive) of the records reflected in this state.
     pub covered: i64,
     /// The offset of the latest snapshot.
     pub last_snapshot: Option<i64>,
     /// Open transactions: first offset, producer id.
     ongoing: BTreeMap<i64, i64>,
-    /// Ended transactions whose marker is not below the high watermark: first offset, the marker's offset.
+    /// Completed transactions whose marker is at or above the high watermark: first offset, marker offset.
     unreplicated: BTreeMap<i64, i64>,
-    /// The smallest first offset of both; `i64::MAX` when there is none.
+    /// Smallest first offset in `ongoing` and `unreplicated`, or `i64::MAX` if both are empty.
     first_unstable: i64,
     unverified: BTreeMap<i64, Unverified>,
     next_guard: u64,
-    /// Bugs that are switched on.
     mutants: Mutants,
 }
 
@@ -184,12 +182,11 @@ impl Default for Producers {
 }
 
 impl Producers {
-    /// No producer yet.
     pub fn new(mutants: Mutants) -> Producers {
         Producers { mutants, ..Producers::default() }
     }
 
-    /// Whether a client's batch is new (`None`), was appended before, or must be refused.
+    /// Validates a client's batch. Returns `None` if it is new, or the original if it is a duplicate.
     pub fn check(
         &self,
         batch: &ProducerBatch,
@@ -220,7 +217,8 @@ impl Producers {
         }
     }
 
-    /// The same for a batch of a coordinator of this node, which has no sequence: offsets in a transaction, a marker.
+    /// Validates a batch from a local coordinator (transactional offsets or a marker), which has no sequence
+    /// number.
     pub fn check_of_coordinator(
         &self,
         batch: &ProducerBatch,
@@ -238,7 +236,7 @@ impl Producers {
         Ok(())
     }
 
-    /// A batch continues a transaction that is open here, or its transaction was verified since.
+    /// Checks that a transactional batch continues an open transaction or has a valid verification.
     fn check_transaction(&self, batch: &ProducerBatch, verification: Verification) -> Result<(), Refused> {
         if !batch.transactional || self.has_ongoing(batch.id, batch.epoch) {
             return Ok(());
@@ -246,7 +244,7 @@ impl Producers {
         let verified = match verification {
             Verification::Off => true,
             Verification::Required => false,
-            // One that has been used up, or was never asked for, is another.
+            // A guard that was already used, or never issued, does not match.
             Verification::Verified(guard) => self.unverified.get(&batch.id).is_some_and(|u| u.guard == guard),
         };
         if verified {
@@ -290,8 +288,9 @@ impl Producers {
         if follows { Ok(()) } else { Err(Refused::OutOfOrder { last }) }
     }
 
-    /// A coordinator of transactions of version 2 raises the epoch before it writes the marker: one that is not above
-    /// what is known is late, unless it comes again after its transaction has ended (KIP-1228, KAFKA-19999).
+    /// Validates a marker. With transaction version 2 the coordinator bumps the epoch before it writes the
+    /// marker, so a marker without a higher epoch is late, unless it is a retry for a completed transaction
+    /// (KIP-1228, KAFKA-19999).
     fn check_marker(&self, batch: &ProducerBatch, transaction_version: i8) -> Result<(), Refused> {
         let Some(known) = self.by_id.get(&batch.id) else { return Ok(()) };
         let again = batch.epoch == known.epoch && known.transaction_first_offset.is_none();
@@ -310,7 +309,8 @@ impl Producers {
         }
     }
 
-    /// Learns a batch that was appended, by whomever. The transaction that it ended.
+    /// Updates the state for an appended batch of any origin. Returns the transaction that it completed, if
+    /// any.
     #[inline(always)]
     pub fn appended(
         &mut self,
@@ -318,7 +318,7 @@ impl Producers {
         first_offset: i64,
         last_offset: i64,
     ) -> Option<CompletedTxn> {
-        // A producer that is known goes on, outside of transactions.
+        // Fast path: a non-transactional batch from a known producer.
         if !batch.control
             && !batch.transactional
             && let Some(producer) = self.by_id.get_mut(&batch.id).filter(|known| known.epoch == batch.epoch)
@@ -337,7 +337,7 @@ impl Producers {
         last_offset: i64,
     ) -> Option<CompletedTxn> {
         if batch.control && batch.marker.is_none() {
-            // All of its transaction is compacted away.
+            // Compaction has removed the entire transaction.
             return None;
         }
         if batch.transactional && !self.unverified.is_empty() {
@@ -378,7 +378,7 @@ impl Producers {
         commit: bool,
     ) -> CompletedTxn {
         let was_open = self.ongoing.remove(&first_offset);
-        assert_eq!(was_open, Some(producer_id), "a transaction that ends was open");
+        assert_eq!(was_open, Some(producer_id), "a completed transaction must have been open for the same producer");
         self.unreplicated.insert(first_offset, last_offset);
         let next_open = self.ongoing.keys().next().copied();
         let last_stable_offset = next_open.unwrap_or(last_offset + 1);
@@ -387,13 +387,13 @@ impl Producers {
 
     // --- transactions
 
-    /// The first offset that belongs to a transaction that is open, or whose end is not replicated.
+    /// Returns the first offset of any transaction that is open or whose marker is not replicated.
     #[inline]
     pub fn first_unstable_offset(&self) -> Option<i64> {
         (self.first_unstable != i64::MAX).then_some(self.first_unstable)
     }
 
-    /// Markers below this offset are replicated.
+    /// Records that markers below `offset` are replicated.
     #[inline]
     pub fn replicated_up_to(&mut self, offset: i64) {
         if !self.unreplicated.is_empty() {
@@ -408,7 +408,7 @@ impl Producers {
         self.first_unstable = ongoing.into_iter().chain(unreplicated).min().unwrap_or(i64::MAX);
     }
 
-    /// Where the open transactions begin, ascending, with their producers' ids.
+    /// Returns the first offset and producer id of each open transaction, ascending.
     pub fn open_transactions(&self) -> impl Iterator<Item = (i64, i64)> + '_ {
         self.ongoing.iter().map(|(first, id)| (*first, *id))
     }
@@ -421,7 +421,7 @@ impl Producers {
         self.by_id.get(&id).is_some_and(|p| p.transaction_first_offset.is_some() && p.epoch == epoch)
     }
 
-    /// Begins to verify a producer's transaction; `None` if it is open here already.
+    /// Starts verifying a producer's transaction. Returns `None` if it is already open in this log.
     pub fn start_verification(
         &mut self,
         now_ms: i64,
@@ -448,9 +448,9 @@ impl Producers {
         Some(entry.guard)
     }
 
-    /// What was verified is used up, or too late once a marker is here. A marker of transactions of version 2 bears the
-    /// epoch that the producer has after it: if that is the one being verified, it is the next transaction's, which
-    /// the marker does not concern (`UnifiedLog.updateProducers`).
+    /// Clears the verification state, which a data batch consumes and a marker makes obsolete. A marker of
+    /// transaction version 2 carries the bumped epoch. If that is the epoch being verified, the verification
+    /// belongs to the next transaction and is kept (`UnifiedLog.updateProducers`).
     fn end_verification(&mut self, batch: &ProducerBatch) {
         let next_has_begun =
             |u: &Unverified| u.supports_epoch_bump && batch.control && u.epoch == batch.epoch;
@@ -459,7 +459,7 @@ impl Producers {
         }
     }
 
-    /// What the cleaner must leave of each producer: its epoch, and where its last batch ends.
+    /// Returns each producer's epoch and last offset, which the cleaner must preserve.
     pub fn last_records(&self) -> BTreeMap<i64, (i16, Option<i64>)> {
         let last = |p: &Producer| (p.epoch, p.batches.back().map(|b| b.last_offset));
         self.by_id.iter().map(|(id, p)| (*id, last(p))).collect()
@@ -477,25 +477,25 @@ impl Producers {
         })
     }
 
-    /// Panics when what is known of transactions contradicts itself.
+    /// Panics if the transaction state is inconsistent.
     pub fn check_invariants(&self) {
         if self.first_unstable == i64::MAX {
-            assert!(self.ongoing.is_empty() && self.unreplicated.is_empty(), "nothing is unstable");
+            assert!(self.ongoing.is_empty() && self.unreplicated.is_empty(), "transactions are tracked without a first unstable offset");
             return;
         }
         for (first, id) in &self.ongoing {
-            assert_eq!(self.open_transaction(*id), Some(*first), "an open transaction is its producer's");
+            assert_eq!(self.open_transaction(*id), Some(*first), "an ongoing transaction must match its producer's entry");
             assert!(*first < self.covered && self.first_unstable <= *first);
         }
     }
 
-    /// Another state of the same log, read from its files: verifications go on.
+    /// Replaces the state with one rebuilt from the log's files, keeping verifications in progress.
     pub fn take_over(&mut self, other: Producers) {
         let (unverified, next_guard) = (core::mem::take(&mut self.unverified), self.next_guard);
         *self = Producers { unverified, next_guard, mutants: self.mutants, ..other };
     }
 
-    /// Forgets producers that were silent for so long (`producer.id.expiration.ms`), unless a transaction is open.
+    /// Removes producers that have been idle for `producer.id.expiration.ms` and have no open transaction.
     pub fn expire(&mut self, now_ms: i64, expiration_ms: i64) {
         self.by_id.retain(|_, p| {
             p.transaction_first_offset.is_some() || now_ms.saturating_sub(p.last_timestamp) < expiration_ms
@@ -503,7 +503,7 @@ impl Producers {
         self.unverified.retain(|_, u| now_ms.saturating_sub(u.since_ms) < expiration_ms);
     }
 
-    /// Forgets everything, as before the offset `start`.
+    /// Resets to an empty state that ends at offset `start`.
     pub fn clear(&mut self, start: i64) {
         self.by_id.clear();
         self.ongoing.clear();
@@ -513,7 +513,7 @@ impl Producers {
         self.last_snapshot = None;
     }
 
-    /// The ids that are known, with the last sequence of each.
+    /// Returns the id, epoch and last sequence of each producer.
     #[cfg(test)]
     pub fn ids(&self) -> alloc::vec::Vec<(i64, i16, i32)> {
         let last = |p: &Producer| p.batches.back().map_or(NO_SEQUENCE, |b| b.last_sequence);

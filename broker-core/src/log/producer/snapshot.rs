@@ -1,4 +1,4 @@
-//! The `.snapshot` files: what is known of producers, in Kafka's format.
+//! Producer state snapshots: `.snapshot` files in Kafka's format.
 
 use alloc::vec::Vec;
 
@@ -12,7 +12,7 @@ const SNAPSHOT_HEAD: usize = 10;
 const SNAPSHOT_ENTRY: usize = 46;
 
 impl Producers {
-    /// The bytes of a `.snapshot` file.
+    /// Encodes the state as a `.snapshot` file.
     pub fn snapshot(&self, codecs: &dyn Codecs) -> Bytes {
         let mut entries = BytesMut::with_capacity(SNAPSHOT_ENTRY * self.by_id.len() + 4);
         entries.put_i32(self.by_id.len() as i32);
@@ -34,7 +34,8 @@ impl Producers {
         all.freeze()
     }
 
-    /// Reads a `.snapshot` file that covers everything below `covered`; `None` if it is damaged.
+    /// Decodes a `.snapshot` file that covers the offsets below `end_offset`. Returns `None` if it is
+    /// corrupt.
     pub fn restore(bytes: &[u8], covered: i64, codecs: &dyn Codecs) -> Option<Producers> {
         let (head, entries) = bytes.split_at_checked(SNAPSHOT_HEAD)?;
         let number = |at: usize, len: usize, from: &[u8]| {
@@ -81,13 +82,13 @@ impl Producers {
     }
 }
 
-/// The offset in a snapshot file's name.
+/// Parses the offset from a snapshot's file name.
 pub(in crate::log) fn snapshot_offset(name: &str) -> Option<i64> {
     let digits = name.strip_suffix(".snapshot")?;
     (digits.len() == 20).then(|| digits.parse().ok()).flatten()
 }
 
-/// The offsets of the snapshots among a directory's names, latest first.
+/// Returns the offsets of the snapshots in a directory listing, latest first.
 pub(in crate::log) fn snapshot_offsets(names: &[alloc::string::String]) -> Vec<i64> {
     let mut offsets: Vec<i64> = names.iter().filter_map(|name| snapshot_offset(name)).collect();
     offsets.sort_unstable_by(|a, b| b.cmp(a));

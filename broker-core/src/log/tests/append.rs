@@ -25,7 +25,7 @@ fn a_leader_stamps_sixteen_bytes_and_shares_the_rest() {
     let header = BatchHeader::parse(&bytes).unwrap();
     assert_eq!((header.base_offset, header.partition_leader_epoch), (3, 4));
     assert_eq!(info.marks[0].crc, header.crc);
-    // The very bytes of the frame lie in the log.
+    // The log shares the frame's bytes without copying them.
     let shared = data.records.pieces().last().unwrap();
     assert_eq!(shared.as_ptr(), second.pieces()[0][16..].as_ptr());
 }
@@ -49,7 +49,7 @@ fn log_append_time_and_a_wrong_max_timestamp_are_stamped_with_a_new_crc() {
     assert_eq!(BatchHeader::parse(&bench.read_all()[0]).unwrap().max_timestamp, t(0) + 1);
 }
 
-/// What a client's batch must look like before one thing in it is spoilt.
+/// Returns a valid client batch with `change` applied to its bytes.
 fn spoilt(change: impl Fn(&mut Vec<u8>), fix_crc: bool) -> Rope {
     let mut bytes = batch(2, 10, t(0)).to_bytes().to_vec();
     change(&mut bytes);
@@ -167,7 +167,7 @@ fn a_follower_takes_offsets_as_they_are() {
     }
     let all = leader.read(0);
     let mut follower = Bench::new(LogConfig::default());
-    // The request was sent in epoch 2; what came of epoch 3 is left for the next one.
+    // The request was sent in epoch 2, so batches of epoch 3 are left for the next fetch.
     let info = follower.follow(&all, 2).unwrap();
     assert_eq!((info.base_offset, info.last_offset, info.marks.len()), (0, 5, 3));
     assert_eq!(follower.follow(&all.slice(0, 60), 3).unwrap().last_offset, 5, "no whole batch: nothing");
@@ -227,7 +227,7 @@ fn roll_rules() {
         assert_eq!(found, bases, "{why}");
         assert_eq!(bench.read_all().len(), appends.len(), "{why}");
     }
-    // Without timestamps a segment's age counts from when it was made.
+    // Without timestamps, a segment's age is measured from its creation.
     let mut bench = Bench::new(by_age);
     for second in [0, 10, 11] {
         let mut builder = BatchBuilder::new();
@@ -246,7 +246,7 @@ fn each_segment_has_a_jitter_of_its_own() {
         bench.append(second, &batch(1, 100, t(second as i64)), 0).unwrap();
     }
     let bases: Vec<i64> = bench.log.segments.iter().map(|s| s.base).collect();
-    // One record a second: a segment's length is its age.
+    // With one record per second, a segment's record count equals its age.
     let mut ages: Vec<i64> = bases.windows(2).map(|pair| pair[1] - pair[0]).collect();
     assert!(ages.iter().all(|age| (7..=11).contains(age)), "{ages:?}");
     ages.sort_unstable();
@@ -261,7 +261,7 @@ fn age_counts_from_the_first_batch_of_the_first_append() {
         let options = BatchOptions { base_offset, leader_epoch: 0, ..BatchOptions::default() };
         batch_of(1, 5, t(second), &options)
     };
-    // What a follower fetches is several batches at once.
+    // A follower appends several batches at once.
     let mut both = at(0, 0);
     both.append(at(1, 9));
     bench.follow(&both, 0).unwrap();
@@ -290,14 +290,14 @@ fn index_entries_are_added_when_kafka_adds_them() {
     for i in 0..9 {
         bench.append(0, &batch(1, 30, t(0) + [0, 5, 3, 9, 1, 1, 20, 20, 21][i]), 0).unwrap();
     }
-    // An entry goes before the batch that finds more than 200 bytes behind the last entry.
+    // A batch is indexed if it is more than 200 bytes past the last entry.
     let every = 200 / size + 1;
     let (offsets, times) = bench.indexes(0);
     let want: Vec<_> =
         (1..).map(|i| i * every).take_while(|&i| i < 9).map(|i| (i64::from(i), i * size)).collect();
     assert!(want.len() >= 2);
     assert_eq!(offsets, want);
-    // The time index holds the largest timestamp so far, and only when it has grown.
+    // The time index gets an entry only when the largest timestamp has increased.
     assert_eq!(times, [(t(0) + 9, 3), (t(0) + 20, 6)]);
     bench.log.close(at_s(1), &mut bench.disk, &StdCodecs).unwrap();
     assert_eq!(bench.indexes(0).1, [(t(0) + 9, 3), (t(0) + 20, 6), (t(0) + 21, 8)]);
@@ -306,7 +306,7 @@ fn index_entries_are_added_when_kafka_adds_them() {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
-    /// Any read gives exactly the batches that a plain list gives, at the tail and far behind it.
+    /// Every read returns the same batches as a plain list, both at the tail and far behind it.
     #[test]
     fn reads_agree_with_a_list(
         appends in proptest::collection::vec((1i64..4, 0usize..120), 1..200),
@@ -352,7 +352,7 @@ proptest! {
 #[test]
 fn records_by_timestamp() {
     let mut bench = Bench::new(small(700));
-    // Offsets 0, 2, 4 …: pairs of records a millisecond apart; time goes back once.
+    // Pairs of records one millisecond apart at offsets 0, 2, 4 and so on. Timestamps go backwards once.
     for seconds in [1, 2, 3, 9, 4, 5, 6, 12, 7, 8] {
         bench.append(0, &batch(2, 60, t(seconds)), 5).unwrap();
     }

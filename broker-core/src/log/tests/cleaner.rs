@@ -1,4 +1,5 @@
-//! Compaction: Kafka's rules one by one, and all together against a naive model with crashes at any instant.
+//! Compaction: each of Kafka's rules in isolation, then all of them against a naive model with random
+//! crashes.
 
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng as _, SeedableRng as _};
@@ -15,7 +16,7 @@ fn compacted(segment_bytes: u32) -> LogConfig {
     LogConfig { compact: true, delete: false, ..small(segment_bytes) }
 }
 
-/// A key, and a value or none.
+/// A key and an optional value.
 type KeyValue<'a> = (&'a str, Option<&'a str>);
 
 fn keyed(records: &[KeyValue<'_>], options: &BatchOptions) -> Rope {
@@ -62,7 +63,7 @@ impl Bench {
         self.log.update_high_watermark(end);
     }
 
-    /// A whole pass; the clock stands at so many seconds.
+    /// Runs a complete pass with the clock at `second`.
     fn clean(&mut self, second: u64, terms: CleaningTerms) -> Cleaned {
         let now = at_s(second);
         let dirt = self.log.dirtiness(now.wall_ms, &mut self.disk).unwrap().expect("something is dirty");
@@ -88,7 +89,7 @@ impl Bench {
         self.read_all().iter().map(|bytes| BatchHeader::parse(bytes).unwrap()).collect()
     }
 
-    /// Offset, key and value of each record that is no marker.
+    /// Returns the offset, key and value of each record except markers.
     fn records(&mut self) -> Vec<(i64, String, Option<String>)> {
         let mut found = Vec::new();
         let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).unwrap();
@@ -128,7 +129,7 @@ fn the_last_record_of_each_key_stays_at_its_offset() {
     assert_eq!(bench.log.segment_count(), 2, "two segments became one");
     assert_eq!(bench.log.cleaned_to(), Some(6));
     assert!(bench.log.dirtiness(t(0), &mut bench.disk).unwrap().is_none());
-    // A fetch from what is gone gets what comes next.
+    // A fetch at a removed offset returns the next retained record.
     let found = bench.read(1);
     assert_eq!(Batches::new(&found).next().unwrap().unwrap().header.base_offset, 2);
     let names = bench.names();
@@ -145,7 +146,8 @@ fn what_may_be_cleaned_and_when() {
     let ratio = |min_cleanable_ratio| LogConfig { min_cleanable_ratio, ..base.clone() };
     let lag = |min_compaction_lag_ms| LogConfig { min_compaction_lag_ms, ..base.clone() };
     let max_lag = |max_compaction_lag_ms| LogConfig { max_compaction_lag_ms, ..ratio(999_999) };
-    // Two segments of one size, the first was cleaned; and the active one. Records are of second 0.
+    // Two closed segments of equal size, the first already cleaned, and the active segment. All records are
+    // from second 0.
     for (what, config, second, high_watermark, want) in [
         ("half of it is not more than half", ratio(500_000), 60, 2, Some((2, false))),
         ("half of it is more than a third", ratio(333_333), 60, 2, Some((2, true))),
@@ -183,7 +185,7 @@ fn a_tombstone_stays_until_the_horizon_that_the_first_pass_sets() {
         bench.seal();
         bench.clean(second, TERMS);
         let mut offsets = bench.offsets();
-        // Only the last of c is left.
+        // Only the last record of key c remains.
         offsets.retain(|offset| left.contains(offset));
         assert_eq!(offsets.contains(&2), left.contains(&2), "{second}");
     }
@@ -292,17 +294,17 @@ fn compressed_batches_stay_compressed_and_damage_ends_a_pass() {
     assert!(!bench.names().iter().any(|n| n.ends_with(".cleaned")));
 }
 
-/// What was written, entry by entry.
+/// The list of all records written.
 #[derive(Clone, Default)]
 struct Model {
-    /// Offset, key, value, and the producer of the transaction that is not yet ended.
+    /// Offset, key, value, and the producer id if the record's transaction is still open.
     entries: Vec<(i64, String, Option<String>, Option<i64>)>,
     aborted: SortedSet<i64>,
     open: SortedMap<i64, i32>,
 }
 
 impl Model {
-    /// The last value of each key, of what was committed.
+    /// Returns the last committed value of each key.
     fn view(&self) -> SortedMap<String, String> {
         let mut view = SortedMap::new();
         for (offset, key, value, open) in &self.entries {
@@ -372,7 +374,7 @@ impl Run {
         }
     }
 
-    /// A pass that is let through, or ended by a crash of the process or a loss of power.
+    /// Runs a pass that either completes or is interrupted by a crash or power loss.
     fn clean(&mut self) {
         self.bench.log.update_high_watermark(i64::MAX);
         self.bench.log.flush(at_s(self.second), &mut self.bench.disk);
@@ -430,7 +432,7 @@ impl Run {
             log_start_offset: 0,
             high_watermark: log.log_end_offset(),
         };
-        // As on a start: the topic's settings are not known yet.
+        // As at startup, the topic's configuration is not known yet.
         let (mut bench, _) = Bench::open(disk, small(600), state);
         bench.log.set_config(log.config().clone());
         bench.log.set_cleaned_to(log.cleaned_to().filter(|_| self.chance(2) == 0));

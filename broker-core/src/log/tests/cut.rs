@@ -26,14 +26,14 @@ fn truncation_at_every_offset_leaves_a_prefix() {
         assert_eq!(truncated.below_high_watermark, offset < 20);
         assert_eq!(bench.log.high_watermark(), offset.min(20));
         assert_eq!(bench.log.log_end_offset(), offset.min(40));
-        // A batch that the offset lies within goes whole.
+        // A batch that contains the offset is removed entirely.
         assert_eq!(bench.read_all(), stored[..(offset.min(40) / 2) as usize], "to {offset}");
         let epochs: Vec<i32> = bench.log.epochs().iter().map(|e| e.epoch).collect();
         let want: Vec<i32> = (0..5).filter(|e| i64::from(*e) * 8 < offset.min(40)).collect();
         assert_eq!(epochs, want);
         let (offsets, times) = bench.indexes(bench.log.active_segment_base());
         assert!(offsets.iter().all(|e| e.0 < offset) && times.iter().all(|e| e.1 < offset));
-        // And the log goes on there.
+        // Appends continue from there.
         let at = offset.min(40) / 2 * 2;
         if at == offset.min(40) {
             bench.append(99, &batch(2, 50, t(99)), 9).unwrap();
@@ -98,10 +98,10 @@ fn starting_anew_elsewhere() {
     );
     assert!(bench.log.epochs().is_empty());
     assert_eq!(bench.append(0, &batch(1, 10, t(0)), 3).unwrap().base_offset, 1_000);
-    // Back to below the first segment: everything goes as well.
+    // Truncating below the first segment also removes everything.
     bench.log.truncate_to(at_s(0), &mut bench.disk, &StdCodecs, 5).unwrap();
     assert_eq!((bench.log.log_start_offset(), bench.log.log_end_offset()), (5, 5));
-    // The same base again, while the files of the first one wait for their removal.
+    // Reuse the base offset while the earlier segment's files are still scheduled for removal.
     bench.log.truncate_fully_and_start_at(at_s(0), &mut bench.disk, 5).unwrap();
     bench.append(0, &batch(1, 10, t(0)), 3).unwrap();
     let stored = bench.read_all();
@@ -125,7 +125,8 @@ fn the_log_start_moves_up_to_the_high_watermark() {
     assert_eq!(bench.log.log_start_offset(), 21);
     let error = bench.log.read(&mut bench.disk, 20, 99, 99, true).unwrap_err();
     assert!(matches!(error, ReadError::OffsetOutOfRange { log_start_offset: 21, .. }));
-    // Whole segments below go, however young they are: that of 20 to 23 stays.
+    // Segments entirely below the log start offset are deleted regardless of age. The one with offsets 20 to
+    // 23 stays.
     let deleted = bench.log.delete_old_segments(at_s(20), &mut bench.disk, &StdCodecs).unwrap();
     assert_eq!(deleted[..], [Deleted { count: 5, why: DeleteReason::LogStartOffset(21) }]);
     assert_eq!(bench.log.first_segment_base(), 20);

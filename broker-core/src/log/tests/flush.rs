@@ -1,14 +1,14 @@
-//! Flushing: tickets, recovery point, epochs, and what a power loss leaves.
+//! Flushing: tickets, the recovery point, epoch checkpoints and power loss.
 
 use super::*;
 
 use crate::disk::DiskError;
 use crate::testing::{Fault, Op, Unsynced};
 
-/// A log on a disk whose syncs complete by hand.
+/// Returns a log on a disk whose syncs are completed manually.
 fn manual(config: LogConfig) -> Bench {
     let mut bench = Bench::new(config);
-    // The names of its files are durable; what follows is about their content.
+    // Make the directory entries durable, so that the tests only concern file contents.
     bench.log.close(at_s(0), &mut bench.disk, &StdCodecs).unwrap();
     bench.give_back();
     bench.log.take_tickets();
@@ -17,7 +17,7 @@ fn manual(config: LogConfig) -> Bench {
 }
 
 impl Bench {
-    /// Gives all finished syncs to the log.
+    /// Passes all completed syncs to the log.
     fn give_back(&mut self) -> Vec<Synced> {
         let done = self.disk.take_synced();
         done.into_iter().map(|(ticket, result)| self.log.synced(ticket, result)).collect()
@@ -33,7 +33,7 @@ fn the_recovery_point_follows_the_last_ticket() {
     let tickets = bench.log.take_tickets();
     assert_eq!(tickets.len(), 2, "the epoch checkpoint and the log file; the empty indexes are clean");
     assert!(bench.log.flushing());
-    // What is appended while the flush is under way is not part of it.
+    // Records appended during a flush are not covered by it.
     bench.append(1, &batch(2, 10, t(0)), 0).unwrap();
     bench.disk.complete(tickets[1]);
     assert_eq!(bench.give_back(), [Synced::Waiting]);

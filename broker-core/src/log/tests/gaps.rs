@@ -1,4 +1,5 @@
-//! Gaps between segments after an unclean stop: those of compaction stay, and a lost tail ends the log.
+//! Gaps between segments after an unclean shutdown: gaps from compaction are kept, and a lost tail truncates
+//! the log.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Tests of the log as a whole, over a disk in memory.
+//! Tests of the complete log on an in-memory disk.
 
 mod append;
 mod cleaner;
@@ -24,12 +24,12 @@ use crate::testing::MemDisk;
 const DIR: &str = "data/t-0";
 const T0: i64 = 1_700_000_000_000;
 
-/// A time: seconds since the test began, on both clocks.
+/// Returns the time `seconds` after the start of the test, on both clocks.
 fn at_s(seconds: u64) -> Now {
     Now { mono: Instant(seconds * 1_000_000_000), wall_ms: T0 + seconds as i64 * 1_000 }
 }
 
-/// A client's batch: so many records with values of so many bytes.
+/// Returns a client batch of `count` records with values of `value` bytes.
 fn batch(count: i64, value: usize, timestamp: i64) -> Rope {
     batch_of(count, value, timestamp, &BatchOptions::default())
 }
@@ -52,7 +52,7 @@ type OffsetEntries = Vec<(i64, u32)>;
 /// Timestamp and offset.
 type TimeEntries = Vec<(i64, i64)>;
 
-/// A log on a disk of its own.
+/// A log with its own disk.
 #[derive(Clone)]
 struct Bench {
     disk: MemDisk,
@@ -71,7 +71,7 @@ impl Bench {
         (Bench { disk, log }, recovered)
     }
 
-    /// After the process died: what `clean` says is believed.
+    /// Reopens the log after a process crash, with `clean` as the clean-shutdown flag.
     fn reopen(mut self, clean: bool) -> (Bench, Recovered) {
         self.disk.crash();
         let state = LoadState {
@@ -133,7 +133,7 @@ impl Bench {
     }
 }
 
-/// `T0`, seconds later.
+/// Returns the timestamp `seconds` after `T0`.
 fn t(seconds: i64) -> i64 {
     T0 + seconds * 1_000
 }

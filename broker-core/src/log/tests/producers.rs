@@ -1,4 +1,4 @@
-//! Producer state: what a log answers to retries, and that it is a function of the log.
+//! Producer state: handling of retries, and consistency with the log's contents.
 
 use super::*;
 use crate::testing::Unsynced;
@@ -99,7 +99,8 @@ fn a_damaged_snapshot_is_replaced_by_the_log() {
     assert_eq!(bench.log.producers.ids(), [(7, 0, 19)]);
 }
 
-/// The medium has what was cut, and a snapshot of what was appended then: nobody may take the two for one log.
+/// After a power loss, the disk has the truncated records and a snapshot of the records that replaced them.
+/// The snapshot must be discarded.
 #[test]
 fn a_snapshot_that_outlived_its_log_in_a_power_loss_is_not_believed() {
     let mut bench = Bench::new(LogConfig::default());
@@ -130,23 +131,23 @@ fn a_snapshot_that_outlived_its_log_in_a_power_loss_is_not_believed() {
     assert_eq!(bench.append(2, &of(8, 0, 0, 1), 2).unwrap().base_offset, 19, "it is not here yet");
 }
 
-/// What may happen to a log of idempotent producers.
+/// An operation on a log with idempotent producers.
 #[derive(Clone, Debug)]
 enum Step {
-    /// The next batch of a producer, perhaps the first in a new epoch.
+    /// Appends a producer's next batch, optionally as the first of a new epoch.
     Append {
         producer_id: i64,
         count: usize,
         new_epoch: bool,
     },
-    /// All is replicated.
+    /// Advances the high watermark to the log end.
     Commit,
     Flush,
-    /// So many of the syncs under way complete.
+    /// Completes `count` pending syncs.
     Complete {
         count: usize,
     },
-    /// So many batches go.
+    /// Removes the last `back` batches.
     Truncate {
         back: usize,
     },
@@ -227,8 +228,8 @@ fn take(bench: Bench, step: &Step) -> Bench {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(500))]
 
-    /// Whatever happened to a log: it knows the producers whose batches it holds, and no others, as if it had just read
-    /// them all. So the next leader answers a retry with the offset of the first attempt.
+    /// After any sequence of steps, the producer state equals the state rebuilt from the log's batches. The
+    /// next leader therefore responds to a retry with the offset of the first attempt.
     #[test]
     fn a_log_always_knows_its_producers(steps in prop::collection::vec(step(), 1..80)) {
         let mut bench = Bench::new(small(500));

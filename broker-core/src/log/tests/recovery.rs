@@ -1,4 +1,5 @@
-//! Opening after clean and unclean stops, Kafka's own directories, and power losses at any point.
+//! Opening logs after clean and unclean shutdowns, after power loss at any point, and from directories
+//! written by Kafka.
 
 #[allow(clippy::duplicate_mod, reason = "other tests of this crate read the archive too")]
 use super::*;
@@ -13,7 +14,7 @@ fn log_path(base: i64) -> String {
     segment::path(DIR, base, "log")
 }
 
-/// Three batches, as they lie on the disk, and where each ends.
+/// Returns a log with three batches, and the end position of each.
 fn three() -> (Bench, Vec<usize>) {
     let mut bench = Bench::new(LogConfig::default());
     let mut ends = vec![0];
@@ -60,12 +61,12 @@ fn zeros_and_garbage_at_the_end_are_cut() {
         let (mut again, recovered) = reopen_with(&bench, &longer);
         assert_eq!(recovered.bytes_cut as usize, count, "{count} times {fill}");
         assert_eq!(again.read_all(), stored);
-        // Sectors of a torn write come back as zeros in the middle.
+        // A torn write leaves zeroed sectors in the middle.
         let mut torn = content.to_vec();
         torn[ends[2] + 20..].fill(fill);
         assert_eq!(reopen_with(&bench, &torn).0.read_all(), stored[..2]);
     }
-    // So does the first sector, if it alone was never written: that is no log of before Kafka 0.11.
+    // A zeroed first sector must not be mistaken for a pre-0.11 log.
     let mut hole = content.to_vec();
     hole[..ends[1]].fill(0);
     let (mut again, recovered) = reopen_with(&bench, &hole);
@@ -84,7 +85,8 @@ fn a_flipped_bit_cuts_from_its_batch_on() {
             let (mut again, _) = reopen_with(&bench, &flipped);
             let i = ends.iter().filter(|&&end| end <= at).count() - 1;
             let within = at - ends[i];
-            // Base offset and leader epoch lie outside of the CRC: a change may look like another valid batch.
+            // The CRC does not cover the base offset and leader epoch, so a flip there may yield another
+            // valid batch.
             if within < 8 || (12..16).contains(&within) {
                 again.read_all();
             } else {
@@ -108,17 +110,17 @@ fn below_the_recovery_point_nothing_is_read_again() {
     let open = |disk: &MemDisk, clean, recovery_point| {
         Bench::open(disk.clone(), config.clone(), LoadState { clean, recovery_point, ..LoadState::NEW })
     };
-    // Damage below the recovery point stays, as in Kafka: it was synced, the medium spoilt it.
+    // As in Kafka, corruption below the recovery point goes undetected, since that data was synced.
     let (again, recovered) = open(&bench.disk, false, bases[1]);
     assert_eq!((again.log.log_end_offset(), recovered.bytes_cut), (24, 0));
     assert_eq!(recovered.segments_recovered, bases.len() - 1);
     assert_eq!(again.log.recovery_point(), bases[1]);
-    // In the segment of the recovery point it cuts, and what comes later goes.
+    // Corruption in the segment of the recovery point truncates it and removes later segments.
     let (again, recovered) = open(&bench.disk, false, 1);
     assert_eq!(again.log.log_end_offset(), 0);
     assert_eq!(recovered.segments_removed, bases.len() - 1);
     assert_eq!(again.log.segment_count(), 1);
-    // After a clean stop nothing is looked at, and everything counts as durable.
+    // After a clean shutdown nothing is validated, and everything counts as durable.
     let (again, recovered) = open(&bench.disk, true, 1);
     assert_eq!((again.log.log_end_offset(), recovered.segments_recovered), (24, 0));
     assert_eq!(again.log.recovery_point(), 24);
@@ -203,7 +205,7 @@ fn leftovers_of_deletions_and_cleanings() {
     bench.log.close(at_s(0), &mut bench.disk, &StdCodecs).unwrap();
     let stored = bench.read_all();
     bench.disk.crash();
-    // Segments begin at 0, 4, 8 and 12. A cleaning had joined the first two into one that lacks the second batch.
+    // Segments start at 0, 4, 8 and 12. The cleaner had merged the first two and dropped the second batch.
     let joined = [&stored[0][..], &stored[2][..], &stored[3][..]].concat();
     let put = |disk: &mut MemDisk, names: &[(&str, &[u8])]| {
         for (name, content) in names {
@@ -287,7 +289,7 @@ fn old_formats_are_refused_and_nothing_is_cut() {
     assert_eq!(disk.read_file(&log_path(0)).unwrap(), before);
 }
 
-/// Kafka's log directory on a disk of ours.
+/// Copies a log directory written by Kafka onto an in-memory disk.
 fn kafkas(dir: &str) -> (MemDisk, SortedMap<String, Vec<u8>>) {
     let mut disk = MemDisk::new();
     let mut files = SortedMap::new();
@@ -338,7 +340,7 @@ fn kafkas_directories_open_and_read() {
 
 #[test]
 fn recovery_builds_the_indexes_that_kafka_built() {
-    // This broker's logs were written in one go: no restart has shifted the index interval.
+    // These logs were written without a restart, which would have shifted the index interval.
     for (dir, partition) in [
         ("failover/broker-3", "purchases-1"),
         ("failover/broker-3", "purchases-0"),
@@ -371,7 +373,7 @@ fn appending_what_kafka_appended_gives_kafkas_files() {
         Log::open("data/copy-0", LogConfig::default(), LoadState::NEW, at_s(0), &mut disk, &StdCodecs)
             .unwrap();
     let all = Rope::from(Bytes::from(content.clone()));
-    // In fetches of several batches: index entries go by batch, not by append.
+    // Append several batches at a time. Index entries depend on batches, not on appends.
     let mut from = 0;
     while from < all.len() {
         let fetched = all.slice(from, (all.len() - from).min(3_000));
@@ -389,7 +391,7 @@ fn appending_what_kafka_appended_gives_kafkas_files() {
     }
 }
 
-/// What a log may be asked for between two power losses.
+/// An operation on a log between two power losses.
 #[derive(Clone, Debug)]
 enum Step {
     Append {
@@ -398,7 +400,7 @@ enum Step {
     },
     NextEpoch,
     Flush,
-    /// So many of the syncs under way complete, from the oldest or from the newest.
+    /// Completes `count` pending syncs, starting with the oldest or the newest.
     Complete {
         count: usize,
         newest: bool,
@@ -427,8 +429,8 @@ fn unsynced() -> impl Strategy<Value = Unsynced> {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(300))]
 
-    /// Whenever the power fails: what is found is what was appended, batch for batch, up to some point at or behind
-    /// the recovery point, each batch in its epoch.
+    /// After a power loss at any point, the log is a prefix of the appended batches that reaches at least the
+    /// recovery point, and each batch has its original epoch.
     #[test]
     fn after_a_power_loss_the_log_is_a_prefix_with_all_that_was_durable(
         steps in proptest::collection::vec(step(), 1..60),
@@ -487,7 +489,8 @@ proptest! {
         let (mut again, _) = Bench::open(bench.disk, config, state);
         let found = again.read_all();
         prop_assert!(again.log.log_end_offset() >= durable);
-        // What a truncation cut may lie on the medium still, behind what was durable then; before that all is equal.
+        // Truncated batches may reappear above the offset that was durable at the time. Everything before
+        // that must match.
         let same = stored.iter().zip(&found).take_while(|(a, b)| a == b).count();
         let same_end = stored[..same].last().map_or(0, |b| wire::batch::BatchHeader::parse(b).unwrap().next_offset());
         prop_assert!(same_end >= durable, "equal up to {}, durable up to {}", same_end, durable);

@@ -1,4 +1,5 @@
-//! Transactions in a log: what readers of committed ones see, the transaction index, and both against a naive model.
+//! Transactions in a log: visibility to `read_committed` consumers and the transaction index, also against a
+//! naive model.
 
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng as _, SeedableRng as _};
@@ -130,7 +131,8 @@ fn a_guard_is_good_for_the_first_append_after_its_verification() {
     bench.append_with(&data(7, 0, 0), Verification::Verified(guard)).unwrap();
     assert_eq!(bench.log.start_verification(T0, 7, 0, 1, true), None, "it is open");
     bench.append_with(&data(7, 0, 1), Verification::Required).unwrap();
-    // The transaction is aborted while a later batch is on its way: its verification of before is worth nothing.
+    // The transaction is aborted while a later batch is in flight, which invalidates that batch's
+    // verification.
     bench.mark(&marker(7, 1, false, 0), 2).unwrap();
     let late = bench.append_with(&data(7, 0, 2), Verification::Verified(guard));
     assert_eq!(code(late), ErrorCode::INVALID_PRODUCER_EPOCH);
@@ -143,7 +145,8 @@ fn a_guard_is_good_for_the_first_append_after_its_verification() {
 
 #[test]
 fn a_guard_of_the_next_transaction_outlives_the_marker_of_the_one_before() {
-    // TV2: the marker bears the epoch with which the next transaction begins, and may come after its verification began.
+    // TV2: the marker carries the next transaction's epoch, and may arrive after that transaction's
+    // verification has started.
     for (what, supports_epoch_bump, epoch, holds) in [
         ("TV2: the next transaction", true, 1, true),
         ("TV2: the one that is ended", true, 0, false),
@@ -170,14 +173,14 @@ fn a_batch_outside_of_the_open_transaction_is_refused() {
 
 // --- a naive model
 
-/// What happened to one offset.
+/// The record at one offset.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Entry {
     Data { id: i64, epoch: i16, sequence: i32 },
     Marker { id: i64, epoch: i16, commit: bool },
 }
 
-/// The log as a list; everything else is found by going through it.
+/// The log as a list. All other state is computed by scanning it.
 #[derive(Clone, Debug, Default)]
 struct Model {
     entries: Vec<Entry>,
@@ -236,7 +239,7 @@ fn told(log: &Log) -> Told {
     }
 }
 
-/// A leader, a follower that copies it, and the model of both; leadership may go over.
+/// A leader, its follower and a model of the log. Leadership can change.
 struct Pair {
     leader: Bench,
     follower: Bench,
@@ -290,7 +293,7 @@ impl Pair {
         self.model.entries.push(Entry::Marker { id, epoch, commit });
     }
 
-    /// The leader dies; the follower leads with what it has, and the other one cuts what that does not have.
+    /// The follower becomes the leader, and the old leader truncates the records that the new one lacks.
     fn fail_over(&mut self) {
         let to = self.follower.log.log_end_offset();
         self.model.entries.truncate(to as usize);

@@ -1,4 +1,4 @@
-//! The image: records in, state out, and back.
+//! The metadata image: built from records, and convertible back to records.
 
 use alloc::boxed::Box;
 use alloc::string::{String, ToString};
@@ -19,67 +19,49 @@ use super::partition::{PartitionRegistration, TopicIdPartition};
 use super::security::{ClientQuotasImage, SecurityImage};
 use super::topics::{TopicImage, TopicsImage};
 
-/// Why a record cannot be applied. Records of a healthy log always can: this is a damaged log, or a bug.
+/// Reason why a record cannot be applied. This indicates a corrupt log or a bug.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ImageError {
-    /// It names a topic id that does not exist.
     #[error("offset {offset}: no topic has the id {id}")]
     UnknownTopic {
-        /// The record's offset.
         offset: i64,
-        /// The id.
         id: Uuid,
     },
-    /// It names a topic that does not exist.
     #[error("offset {offset}: no topic has the name {name}")]
     UnknownTopicName {
-        /// The record's offset.
         offset: i64,
-        /// The name.
         name: String,
     },
-    /// It makes a topic that exists.
     #[error("offset {offset}: the topic {name} exists already")]
     DuplicateTopic {
-        /// The record's offset.
         offset: i64,
-        /// The topic's name.
         name: String,
     },
-    /// It names a partition that does not exist.
     #[error("offset {offset}: topic {topic} has no partition {partition}")]
     UnknownPartition {
-        /// The record's offset.
         offset: i64,
-        /// The topic's name.
         topic: Arc<str>,
-        /// The partition.
         partition: i32,
     },
-    /// It names a broker, or an epoch of it, that is not registered.
+    /// The broker is not registered, or has another epoch.
     #[error("offset {offset}: broker {broker} is not registered with epoch {epoch}")]
     UnknownBroker {
-        /// The record's offset.
         offset: i64,
-        /// The broker.
         broker: i32,
-        /// The epoch in the record.
         epoch: i64,
     },
-    /// It contradicts itself or the state that it changes.
-    #[error("offset {offset}: the {kind} makes no sense here")]
+    /// The record contradicts itself or the state that it changes.
+    #[error("offset {offset}: the {kind} is inconsistent with itself or the current metadata")]
     Contradiction {
-        /// The record's offset.
         offset: i64,
-        /// Kafka's name of its kind.
+        /// Kafka's name of the record type.
         kind: &'static str,
     },
-    /// It is a record of ZooKeeper times that no 4.x log has.
+    /// A ZooKeeper-era record that cannot occur in a 4.x log.
     #[error("offset {offset}: a {kind} cannot be in a log of Kafka 4")]
     Obsolete {
-        /// The record's offset.
         offset: i64,
-        /// Kafka's name of its kind.
+        /// Kafka's name of the record type.
         kind: &'static str,
     },
 }
@@ -87,7 +69,7 @@ pub enum ImageError {
 /// The next block of producer ids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct ProducerIdsImage {
-    /// The first id that was not yet given out; 0 before the first block.
+    /// The first unallocated id; 0 before the first block.
     pub next_producer_id: i64,
     /// The broker that got the last block, and its epoch.
     pub last_block: Option<(i32, i64)>,
@@ -96,30 +78,25 @@ pub struct ProducerIdsImage {
 /// The cluster's metadata at one offset of the metadata log.
 #[derive(Clone, Debug, PartialEq)]
 pub struct MetadataImage {
-    /// Finalized features.
     pub features: FeaturesImage,
     /// Registered brokers by id.
     pub brokers: SortedMap<i32, BrokerRegistration>,
     /// Registered controllers by id.
     pub controllers: SortedMap<i32, ControllerRegistration>,
-    /// Topics and partitions.
     pub topics: TopicsImage,
-    /// Dynamic configurations.
     pub configs: ConfigurationsImage,
-    /// Producer ids.
     pub producer_ids: ProducerIdsImage,
-    /// Quotas of clients.
     pub client_quotas: ClientQuotasImage,
     /// ACLs, SCRAM credentials, delegation tokens.
     pub security: SecurityImage,
     /// The offset of the last record applied, -1 before the first.
     pub offset: i64,
-    /// The image before a transaction of metadata that has not ended (KIP-868).
+    /// The image as it was before the open metadata transaction, if any (KIP-868).
     before_transaction: Option<Box<MetadataImage>>,
 }
 
 impl Default for MetadataImage {
-    /// Before the first record.
+    /// Returns the image before the first record.
     fn default() -> MetadataImage {
         MetadataImage {
             features: FeaturesImage::default(),
@@ -141,9 +118,8 @@ impl Default for MetadataImage {
 pub struct PartitionRun {
     /// The number of the batch's other records that come before the run.
     pub position: usize,
-    /// The topic.
     pub topic_id: Uuid,
-    /// The partitions by their numbers, in the order of their records.
+    /// Partition ids and registrations, in record order.
     pub partitions: Vec<(i32, PartitionRegistration)>,
 }
 
@@ -168,7 +144,7 @@ impl PartitionRun {
 }
 
 impl MetadataImage {
-    /// The image that a snapshot's records state. They all lie below `end_offset`.
+    /// Builds an image from a snapshot's records, which are all below `end_offset`.
     pub fn from_snapshot(records: &[MetadataRecord], end_offset: i64) -> Result<MetadataImage, ImageError> {
         let mut image = MetadataImage::default();
         image
@@ -230,7 +206,8 @@ impl MetadataImage {
         Ok(())
     }
 
-    /// Applies the record at `offset` and adds to `delta` what it changed. After an error the image is worthless.
+    /// Applies the record at `offset` and adds its changes to `delta`. After an error the image must be
+    /// discarded.
     pub fn apply(
         &mut self,
         record: &MetadataRecord,
@@ -315,7 +292,7 @@ impl MetadataImage {
             | R::RemoveUserScramCredential(_)
             | R::DelegationToken(_)
             | R::RemoveDelegationToken(_) => self.change_security(record, delta),
-            // Migration state "none": written by 3.x when it made a cluster without ZooKeeper.
+            // Migration state "none", which 3.x wrote when it created a cluster without ZooKeeper.
             R::ZkMigrationState(state) if state.zk_migration_state == 0 => {}
             R::ZkMigrationState(_) => return obsolete(),
         }
@@ -323,8 +300,8 @@ impl MetadataImage {
         Ok(())
     }
 
-    /// The records of a snapshot, in Kafka's order: features (`metadata.version` first), brokers, controllers,
-    /// topics with their partitions, configurations, quotas, producer ids, then what secures the cluster.
+    /// Returns the records of a snapshot in Kafka's order: features (`metadata.version` first), brokers,
+    /// controllers, topics with their partitions, configurations, quotas, producer ids, and security records.
     pub fn to_records(&self) -> Vec<MetadataRecord> {
         let mut out: Vec<MetadataRecord> = Vec::new();
         let level = |name: &str, feature_level| FeatureLevelRecord { name: name.to_string(), feature_level };
@@ -350,28 +327,26 @@ impl MetadataImage {
         out
     }
 
-    /// Whether no record was ever applied that says anything: the log of a new cluster.
+    /// Returns true if no record has changed the image, as in a new cluster.
     pub fn is_empty(&self) -> bool {
         let offset = self.offset;
         *self == MetadataImage { offset, ..MetadataImage::default() }
     }
 
-    /// Whether a transaction of metadata has begun and not ended.
+    /// Returns true if a metadata transaction is open.
     pub fn in_transaction(&self) -> bool {
         self.before_transaction.is_some()
     }
 
-    /// A broker's registration.
     pub fn broker(&self, id: i32) -> Option<&BrokerRegistration> {
         self.brokers.get(&id)
     }
 
-    /// Whether a broker is registered, unfenced and not shutting down.
+    /// Returns true if a broker is registered, unfenced and not shutting down.
     pub fn is_active(&self, broker: i32) -> bool {
         self.brokers.get(&broker).is_some_and(BrokerRegistration::is_active)
     }
 
-    /// A partition's registration.
     pub fn partition(&self, id: TopicIdPartition) -> Option<&PartitionRegistration> {
         self.topics.partition(id)
     }
@@ -396,7 +371,7 @@ impl MetadataImage {
         self.configs.remove_topic(&topic.name);
         delta.configs.insert(ConfigKey { resource_type: ResourceType::Topic, name: topic.name.clone() });
         delta.partitions.remove_topic(id);
-        // Nobody ever saw a topic that comes and goes within one delta.
+        // A topic created and deleted within one delta was never visible.
         if !delta.topics_created.remove(&id) {
             delta.topics_deleted.insert(id, topic);
         }
@@ -439,7 +414,7 @@ impl MetadataImage {
         Ok(())
     }
 
-    /// Forgets the ELR of one topic's partitions, or of all when the name is empty.
+    /// Clears the ELR of one topic's partitions, or of all topics if `name` is empty.
     fn clear_elr(&mut self, name: &str, offset: i64, delta: &mut ImageDelta) -> Result<(), ImageError> {
         let ids: Vec<Uuid> = if name.is_empty() {
             self.topics.ids().collect()
@@ -449,11 +424,11 @@ impl MetadataImage {
         };
         let has_elr = |p: &PartitionRegistration| !p.elr.is_empty() || !p.last_known_elr.is_empty();
         for topic_id in ids {
-            // Looked at first, since looking copies nothing of a shared topic.
+            // Check first, because mutable access copies a shared topic.
             if !self.topics.topic(topic_id).is_some_and(|t| t.partitions.values().any(has_elr)) {
                 continue;
             }
-            let topic = self.topics.topic_mut(topic_id).expect("it was just there");
+            let topic = self.topics.topic_mut(topic_id).expect("the topic was looked up above");
             for (&partition, registration) in &mut topic.partitions {
                 if registration.clear_elr() {
                     delta.partitions.insert(TopicIdPartition { topic_id, partition });
@@ -505,7 +480,7 @@ impl MetadataImage {
                 security.delegation_tokens.insert(Arc::from(&*token.token_id), token.clone());
             }
             R::RemoveDelegationToken(token) => drop(security.delegation_tokens.remove(&*token.token_id)),
-            _ => unreachable!("only records that secure the cluster come here"),
+            _ => unreachable!("only ACL, SCRAM and delegation token records are passed here"),
         }
     }
 

@@ -79,7 +79,7 @@ fn a_snapshot_gives_the_same_image() {
     let (before, _) = image(&small_cluster());
     let records = before.to_records();
     let mut after = MetadataImage::from_snapshot(&records, before.offset + 1).unwrap();
-    // A snapshot cannot say at which offset a broker was registered.
+    // A snapshot does not record the offset at which a broker registered.
     for (id, broker) in &mut after.brokers {
         broker.registration_offset = before.brokers[id].registration_offset;
     }

@@ -1,5 +1,5 @@
-//! Groups of the consumer protocol on a node: stories, Kafka's recorded frames, and members that come, go and die by
-//! chance while topics change.
+//! Consumer-protocol groups on a node: scripted cases, frames recorded from Kafka, and random membership and
+//! topic changes.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -25,7 +25,7 @@ pub(super) struct World {
     pub(super) client: Client,
 }
 
-/// What a heartbeat was told: epoch, and an assignment if there is one.
+/// Result of a heartbeat: the epoch and, if present, the assignment.
 pub(super) type Told = Result<(i32, Option<Owned>), (ErrorCode, String)>;
 
 impl World {
@@ -102,7 +102,7 @@ impl World {
     }
 }
 
-/// A consumer, as far as its group can see it.
+/// A simulated consumer, as seen by its group.
 #[derive(Clone, Debug)]
 pub(super) struct Consumer {
     pub(super) group: &'static str,
@@ -112,7 +112,7 @@ pub(super) struct Consumer {
     pub(super) regex: Option<String>,
     pub(super) epoch: i32,
     pub(super) owned: Owned,
-    /// An answer was lost: the next heartbeat says everything again, and is told everything.
+    /// Set after a lost response: the next heartbeat is a full request and gets a full response.
     pub(super) lost: bool,
 }
 
@@ -153,7 +153,7 @@ impl Consumer {
         }
     }
 
-    /// One heartbeat; who is fenced drops what it has and joins again.
+    /// Sends one heartbeat. A fenced member drops its partitions and rejoins.
     pub(super) fn beat(&mut self, world: &mut World) -> Result<(), ErrorCode> {
         match world.beat(&self.request()) {
             Ok((epoch, assignment)) => {
@@ -189,7 +189,7 @@ pub(super) fn sizes(members: &[&Consumer]) -> Vec<usize> {
     members.iter().map(|m| m.owned.values().map(SortedSet::len).sum()).collect()
 }
 
-/// No partition is with two members.
+/// Asserts that no partition has two owners.
 pub(super) fn nobody_shares<'m>(members: impl Iterator<Item = &'m Consumer>) -> usize {
     let mut seen = SortedSet::new();
     for member in members {
@@ -385,7 +385,8 @@ fn offsets_are_committed_in_the_epoch_that_the_member_is_in() {
     assert_eq!(commit(&mut world, "a", 3, 0), ErrorCode::STALE_MEMBER_EPOCH, "a later epoch");
     assert_eq!(commit(&mut world, "nobody", 2, 0), ErrorCode::UNKNOWN_MEMBER_ID);
     assert_eq!(commit(&mut world, "", -1, 0), ErrorCode::UNKNOWN_MEMBER_ID, "while there are members");
-    // The coordinator moves the member on, and its answer is lost: what it has had since then it may commit.
+    // The coordinator bumps the member's epoch and the response is lost. The member may still commit the
+    // partitions that it has owned since its old epoch.
     world.grow("purchases", 4);
     world.lab.run(2_000);
     world.beat(&a.request()).unwrap();
@@ -456,9 +457,9 @@ fn a_restarted_coordinator_knows_all_that_it_told() {
     assert_eq!((a.owned, b.owned), owned, "nobody noticed");
 }
 
-// --- what Kafka wrote and said
+// --- recordings from Kafka
 
-/// The recorded pairs of an API, in their order: request and response.
+/// Returns the recorded requests and responses of an API, in order.
 fn recorded(api: &str) -> Vec<(Vec<u8>, Vec<u8>)> {
     let lines = include_str!("../../../../crates/wire/tests/data/frames.jsonl").lines();
     let field = |line: &str, name: &str| {
@@ -486,7 +487,7 @@ fn replaced(bytes: &[u8], from: &[u8], to: &[u8]) -> Vec<u8> {
     out
 }
 
-/// The topic's id and the client's address are the recording's; all else is as Kafka said it, byte for byte.
+/// Responses equal Kafka's byte for byte, apart from the recording's topic id and client address.
 #[test]
 fn the_recorded_requests_are_answered_as_kafka_did() {
     let mut world = World::new(&[], &[("purchases", 1)]);
@@ -496,7 +497,7 @@ fn the_recorded_requests_are_answered_as_kafka_did() {
         let client = world.lab.dial("broker-1", Listener::Broker);
         let request = replaced(request, &theirs, &ours);
         world.lab.send_raw(&client, wire::Rope::from(bytes::Bytes::from(request)));
-        let answer = world.lab.answer(&client, 30_000).expect("an answer").to_bytes().to_vec();
+        let answer = world.lab.answer(&client, 30_000).expect("the broker responds").to_bytes().to_vec();
         let answer = replaced(&answer, &ours, &theirs);
         let host = [&[10u8][..], b"/10.0.0.7"].concat();
         assert_eq!(replaced(&answer, &host, b"\x0b/127.0.0.1"), *response);
@@ -510,15 +511,15 @@ fn the_recorded_requests_are_answered_as_kafka_did() {
     ask(&mut world, &describes[0]);
 }
 
-/// The kinds of the records of a join, and how long their keys and values are, are those of Kafka's log.
+/// A join writes records of the same types, key lengths and value lengths as in Kafka's log.
 #[test]
 fn a_join_writes_what_kafka_writes() {
     let mut world = World::new(&[], &[("purchases", 1)]);
-    // The client of the recording; its address is one byte longer.
+    // The recording's client, whose address is one byte longer.
     let (request, _) = recorded("ConsumerGroupHeartbeat").remove(2);
     let client = world.lab.dial("broker-1", Listener::Broker);
     world.lab.send_raw(&client, wire::Rope::from(bytes::Bytes::from(request)));
-    world.lab.answer(&client, 30_000).expect("an answer");
+    world.lab.answer(&client, 30_000).expect("the broker responds");
     let request = FetchRequest {
         replica_id: -1,
         max_bytes: i32::MAX,
@@ -549,10 +550,10 @@ fn a_join_writes_what_kafka_writes() {
     assert_eq!(written, [(5, 35, 53 - 1), (3, 11, 17), (7, 35, 26), (6, 11, 17), (8, 35, 43)]);
 }
 
-// --- by chance
+// --- randomized
 
-/// Members that come, go and die, answers that are lost, topics that are made, grow and are deleted: no partition is
-/// ever with two who live, and when it is quiet all of them are with somebody.
+/// Members join, leave and crash, responses are lost, and topics are created, expanded and deleted. No
+/// partition ever has two live owners, and every partition has one once the group is stable.
 fn explore(seed: u64) {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let assignor = if seed.is_multiple_of(2) { "uniform,range" } else { "range,uniform" };
@@ -581,7 +582,7 @@ fn explore(seed: u64) {
                     gone.leave(&mut world, -1);
                 }
             }
-            // It dies; its partitions are nobody's until its session ends.
+            // The member crashes. Its partitions stay unavailable until its session expires.
             4 if !members.is_empty() => drop(members.remove(pick(&mut rng, members.len()))),
             5 => {
                 let name = format!("t-{}", pick(&mut rng, 3));
@@ -601,7 +602,7 @@ fn explore(seed: u64) {
                 world.delete(&name);
                 counts.remove(&name);
             }
-            // An answer is lost.
+            // A response is lost.
             7 if !members.is_empty() => {
                 let n = pick(&mut rng, members.len());
                 let _ = world.beat(&members[n].request());
@@ -618,7 +619,7 @@ fn explore(seed: u64) {
         let id = |name: &str| world.lab.node("broker-1").image().topics.id_of(name);
         let there: SortedSet<Uuid> = counts.keys().filter_map(|name| id(name)).collect();
         for member in &mut members {
-            // What is deleted is nobody's.
+            // Partitions of deleted topics have no owner.
             member.owned.retain(|topic, _| there.contains(topic));
         }
         nobody_shares(members.iter());

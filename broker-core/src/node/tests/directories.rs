@@ -1,4 +1,4 @@
-//! Which directories a node accepts, as Kafka's `MetaPropertiesEnsemble.verify` does.
+//! Directory validation, following Kafka's `MetaPropertiesEnsemble.verify`.
 
 use alloc::format;
 use alloc::string::{String, ToString};

@@ -1,5 +1,5 @@
-//! Requests about groups as a Java consumer and librdkafka sent them: our answers are Kafka's, byte for byte, but for
-//! the member ids, which each coordinator makes up.
+//! Replays group requests recorded from a Java consumer and librdkafka. The responses must equal Kafka's byte
+//! for byte, apart from the generated member ids.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -9,7 +9,7 @@ use super::lab::Lab;
 use super::transaction_frames::{leader, recorded, replay};
 use crate::io::Listener;
 
-/// A broker that coordinates everything, with `purchases` as it was.
+/// Returns a broker that coordinates all groups, with `purchases` as in the recording.
 fn session() -> Lab {
     let mut lab = Lab::new(1, 1, &[]);
     lab.start_all();
@@ -31,7 +31,7 @@ fn session() -> Lab {
     lab
 }
 
-/// The pair of an API whose request has all of these texts in it.
+/// Returns the recorded request and response of an API whose request contains all of `texts`.
 fn pair(api: &str, texts: &[&str]) -> (Vec<u8>, Vec<u8>) {
     let has = |bytes: &[u8], text: &str| bytes.windows(text.len()).any(|window| window == text.as_bytes());
     let mut all = recorded(api).into_iter();
@@ -49,11 +49,11 @@ fn replaced(bytes: &[u8], from: &str, to: &str) -> Vec<u8> {
     bytes
 }
 
-/// Replays a member's life: its first join, which gives it an id, and then each recorded request with that id.
+/// Replays a member's first join, which assigns its id, and then each recorded request with that id.
 fn life(lab: &mut Lab, member: &str, first: &[&str], then: &[(&str, &[&str])]) {
     let (join, joined) = pair("JoinGroup", first);
     let answer = replay(lab, 1, &join);
-    let at = joined.windows(member.len()).position(|w| w == member.as_bytes()).expect("the id is told");
+    let at = joined.windows(member.len()).position(|w| w == member.as_bytes()).expect("the response contains the member id");
     let ours = String::from_utf8(answer[at..at + member.len()].to_vec()).unwrap();
     assert_eq!(replaced(&answer, &ours, member), joined, "the id is asked for");
     for (api, texts) in then {

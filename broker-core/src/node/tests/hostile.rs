@@ -1,4 +1,4 @@
-//! Bytes from the network never panic a node, and the node still serves.
+//! Malformed bytes from the network never panic a node or stop it from serving.
 
 use alloc::format;
 use alloc::string::ToString;
@@ -16,7 +16,7 @@ use crate::ctx::Rng;
 use crate::event::Event;
 use crate::io::{Input, Listener};
 
-/// Real requests of every API that a listener serves, in every version, with their default contents.
+/// Returns valid requests with default contents for every API and version that a listener serves.
 fn honest(listener: Listener) -> Vec<Vec<u8>> {
     let mut frames = Vec::new();
     for &key in crate::api::incoming::apis(listener) {
@@ -181,7 +181,7 @@ fn every_honest_request_is_answered() {
     }
 }
 
-/// One of: noise; a real frame cut off; a real frame with bits turned; a real frame with bytes put in.
+/// Returns random noise, or a valid frame that is truncated, has bits flipped or has bytes inserted.
 fn mischief(rng: &mut Rng, honest: &[Vec<u8>]) -> Vec<u8> {
     let below = |rng: &mut Rng, n: usize| rng.next_u32() as usize % n.max(1);
     let mut bytes = honest[below(rng, honest.len())].clone();
@@ -225,7 +225,7 @@ fn a_hundred_thousand_bad_frames_do_no_harm() {
         }
         lab.run(1_000);
         assert!(lab.is_up(name), "{:?}", lab.halts);
-        // It still serves.
+        // The node still serves.
         let mut client = lab.dial(name, listener);
         let request = DescribeClusterRequest {
             endpoint_type: if listener == Listener::Broker { 1 } else { 2 },

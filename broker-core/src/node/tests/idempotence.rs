@@ -1,4 +1,4 @@
-//! Producer ids and what leaders do with them (KIP-98).
+//! Producer id allocation and idempotent appends (KIP-98).
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -25,7 +25,7 @@ fn client(lab: &mut Lab, broker: i32) -> Client {
     lab.dial(&alloc::format!("broker-{broker}"), Listener::Broker)
 }
 
-/// One InitProducerId: the error, the id and the epoch.
+/// Sends one InitProducerId and returns the error, the id and the epoch.
 fn init(lab: &mut Lab, client: &mut Client, transactional_id: Option<&'static str>) -> (ErrorCode, i64, i16) {
     let request = InitProducerIdRequest {
         transactional_id: transactional_id.map(Into::into),
@@ -35,7 +35,7 @@ fn init(lab: &mut Lab, client: &mut Client, transactional_id: Option<&'static st
     lab.ask(client, 5, &request, |r| (ErrorCode(r.error_code), r.producer_id, r.producer_epoch))
 }
 
-/// As a client asks: again while the broker waits for its block.
+/// Retries InitProducerId while the broker waits for its block, as a client does.
 fn producer_id(lab: &mut Lab, client: &mut Client) -> i64 {
     for _ in 0..50 {
         match init(lab, client, None) {
@@ -55,12 +55,12 @@ fn brokers_give_ids_from_blocks_of_a_thousand_and_never_one_twice() {
     assert_eq!(producer_id(&mut lab, &mut one), 0);
     assert_eq!(producer_id(&mut lab, &mut two), 1000);
     assert_eq!(producer_id(&mut lab, &mut one), 1);
-    // The next block is there before the first is used up: nobody waits.
+    // The next block is prefetched before the first is exhausted, so no request waits.
     let ids: Vec<(ErrorCode, i64, i16)> = (2..1002).map(|_| init(&mut lab, &mut one, None)).collect();
     assert!(ids.iter().all(|(error, _, epoch)| *error == ErrorCode::NONE && *epoch == 0));
     let ids: Vec<i64> = ids.iter().map(|(_, id, _)| *id).collect();
     assert_eq!(ids, (2..1000).chain([2000, 2001]).collect::<Vec<_>>());
-    // What is left of a block is lost with the process.
+    // The rest of a block is lost with the process.
     lab.kill("broker-1");
     lab.run(10_000);
     lab.start("broker-1");
@@ -109,7 +109,7 @@ fn what_is_no_request_for_an_id_without_transactions_is_refused() {
     assert_eq!(error, ErrorCode::INVALID_TRANSACTION_TIMEOUT.0);
 }
 
-/// A Produce request, acks=all, with a batch of two records of a producer of this id.
+/// Returns a Produce request with acks=all and a batch of two records from this producer.
 fn two_records(topic: Uuid, producer: i64, base_sequence: i32) -> ProduceRequest<'static> {
     let mut builder = BatchBuilder::with_capacity(512);
     for value in ["a", "b"] {
@@ -135,7 +135,7 @@ fn outcome(response: &ProduceResponse<'_>) -> (ErrorCode, i64) {
     (ErrorCode(p.error_code), p.base_offset)
 }
 
-/// Sends a batch of two records and waits for the answer: the error and the base offset.
+/// Produces a batch of two records and returns the error and the base offset.
 fn produce(
     lab: &mut Lab,
     client: &mut Client,
@@ -176,7 +176,7 @@ fn a_batch_that_is_sent_twice_is_appended_once_also_to_the_next_leader() {
     assert_eq!(produce(&mut lab, &mut one, id, producer, 8), (ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER, -1));
     lab.kill("broker-1");
     lab.run(12_000);
-    // What the follower copied told it of the producer.
+    // The follower rebuilt the producer's state from the replicated batches.
     assert_eq!(produce(&mut lab, &mut two, id, producer, 2), (ErrorCode::NONE, 2));
     assert_eq!(produce(&mut lab, &mut two, id, producer, 4), (ErrorCode::NONE, 4));
     lab.check_invariants();
@@ -189,14 +189,14 @@ fn a_batch_that_comes_again_while_it_waits_is_answered_with_the_first() {
     let id = topic(&mut lab, &mut clients[0], vec![1, 2]);
     assert_eq!(produce(&mut lab, &mut clients[0], id, 7, 0), (ErrorCode::NONE, 0));
     lab.cut("broker-2");
-    // The last one comes when a later batch waits already.
+    // The last request arrives while a later batch is already waiting.
     for (client, base_sequence) in clients.iter_mut().zip([2, 4, 2]) {
         lab.send(client, 13, &two_records(id, 7, base_sequence));
         lab.run(20);
     }
     for (client, base_offset) in clients.iter().zip([2, 4, 2]) {
-        // The controller fences the follower after its session; then the leader goes on alone.
-        let frame = lab.answer(client, 20_000).expect("an answer");
+        // The controller fences the follower after its session timeout, and the leader continues alone.
+        let frame = lab.answer(client, 20_000).expect("the broker responds");
         let mut reader = Reader::new(&frame);
         ResponseHeader::decode(&mut reader, ApiKey::Produce, 13).unwrap();
         let response = ProduceResponse::decode(&mut reader, 13).unwrap();
@@ -215,7 +215,7 @@ fn a_silent_producer_is_forgotten_after_its_time() {
         let id = topic(&mut lab, &mut one, vec![1]);
         assert_eq!(produce(&mut lab, &mut one, id, 7, 0), (ErrorCode::NONE, 0));
         lab.run(silence);
-        // Of whom nothing is known, any sequence is taken (KIP-360).
+        // Any sequence is accepted from an unknown producer (KIP-360).
         assert_eq!(produce(&mut lab, &mut one, id, 7, 40).0, wanted, "after {silence} ms");
     }
 }

@@ -1,5 +1,5 @@
-//! A few nodes on disks in memory, links of one fixed latency, and one clock: just enough of a world to see nodes work
-//! together. Everything happens in (time, order made) order, so that a run is a function of what the test does.
+//! A minimal simulator for node tests: in-memory disks, links with a fixed latency, and one clock. Events run
+//! in order of time and then insertion, so a run is a deterministic function of the test.
 
 use alloc::collections::BinaryHeap;
 use alloc::string::{String, ToString};
@@ -20,11 +20,11 @@ use crate::node::{NewCluster, Node, NodeState};
 use crate::raft::{ReplicaKey, VoterNode, VoterSet};
 use crate::testing::{MemDisk, Unsynced};
 
-/// One way through the network.
+/// One-way network latency.
 const LATENCY: Nanos = Nanos::from_micros(500);
-/// From a sync's request to its end.
+/// Duration of an fsync.
 const SYNC: Nanos = Nanos::from_millis(1);
-/// The wall clock when the lab begins.
+/// Wall-clock time at the start, in milliseconds.
 const EPOCH_MS: i64 = 1_795_209_600_000;
 /// The client's name on the network.
 const CLIENT: &str = "client";
@@ -50,16 +50,15 @@ enum What {
     ClientClosed(ConnId),
 }
 
-/// The lab.
 pub struct Lab {
-    /// The first voters, if they are in the log.
+    /// Initial voters of a dynamic quorum.
     voters: Option<VoterSet>,
     now: u64,
     made: u64,
     heap: BinaryHeap<Reverse<(u64, u64)>>,
     todo: SortedMap<u64, What>,
     hosts: SortedMap<String, Host>,
-    /// Connections: each end by its host's name, and the other.
+    /// Maps each end of a connection to the other end.
     pub links: SortedMap<End, End>,
     paused: SortedMap<End, Vec<Rope>>,
     /// Steps taken at this instant.
@@ -68,22 +67,22 @@ pub struct Lab {
     client_conns: u64,
     answers: SortedMap<ConnId, Vec<Rope>>,
     closed: SortedSet<ConnId>,
-    /// What happened: milliseconds, node, event.
+    /// Emitted events: time in milliseconds, node, event.
     pub events: Vec<(u64, String, Event)>,
-    /// Halts, in words.
+    /// Halted nodes, with the reason.
     pub halts: Vec<(String, String)>,
-    /// Nodes whose orderly stop has ended.
+    /// Nodes that have completed a clean shutdown.
     pub stopped: Vec<String>,
     /// A running hash of all outputs of all nodes.
     pub digest: u64,
     /// Frames delivered to nodes.
     pub frames: u64,
-    /// Who is to die, and when.
+    /// Time and name of the node that is scheduled to be killed.
     doomed: Option<(u64, String)>,
 }
 
 impl Lab {
-    /// Brokers 1..=brokers and controllers 101..; `combined` makes the brokers controllers, too.
+    /// Creates brokers `1..=brokers` and controllers from 101.
     pub fn new(brokers: i32, controllers: i32, extra: &[(&str, &str)]) -> Lab {
         let mut lab = Lab::empty();
         let voters: Vec<String> =
@@ -110,12 +109,12 @@ impl Lab {
         lab
     }
 
-    /// As [`Lab::new`], but the voters are in the log (KIP-853), and nodes know only whom to ask.
+    /// Like [`Lab::new`], but with a dynamic quorum (KIP-853): nodes know only the bootstrap servers.
     pub fn dynamic(brokers: i32, controllers: i32) -> Lab {
         Lab::growing(brokers, controllers, 0)
     }
 
-    /// The same, with more controllers that do not vote.
+    /// Like [`Lab::dynamic`], with `more` additional controllers that are not voters.
     pub fn growing(brokers: i32, controllers: i32, more: i32) -> Lab {
         let mut lab = Lab::empty();
         let ids: Vec<i32> = (101..101 + controllers).collect();
@@ -197,22 +196,21 @@ impl Lab {
         self.hosts.insert(name.into(), Host { config, disk, node: None, out, incarnation: 0, armed: None });
     }
 
-    /// The lab's time.
     pub fn time(&self) -> Now {
         Now { mono: Instant(self.now), wall_ms: EPOCH_MS + (self.now / 1_000_000) as i64 }
     }
 
-    /// Milliseconds since the lab began.
+    /// Returns the elapsed time in milliseconds.
     pub fn ms(&self) -> u64 {
         self.now / 1_000_000 - 1_000
     }
 
-    /// Kills a node when so many microseconds have passed, whatever happens then.
+    /// Schedules a node to be killed after `after_us` microseconds.
     pub fn doom(&mut self, name: &str, after_us: u64) {
         self.doomed = Some((self.now + after_us * 1_000, name.into()));
     }
 
-    /// Nobody is to die any more.
+    /// Cancels the scheduled kill.
     pub fn spare(&mut self) {
         self.doomed = None;
     }
@@ -223,7 +221,7 @@ impl Lab {
         self.todo.insert(self.made, what);
     }
 
-    // --- verbs
+    // --- faults and control
 
     /// Starts every node.
     pub fn start_all(&mut self) {
@@ -253,7 +251,7 @@ impl Lab {
         self.hosts.get_mut(name).unwrap().disk.crash();
     }
 
-    /// The power fails: what was not synced is lost.
+    /// Simulates a power failure, which loses unsynced data.
     pub fn power_off(&mut self, name: &str) {
         self.gone(name, ConnError::TimedOut);
         self.hosts.get_mut(name).unwrap().disk.power_loss(Unsynced::Lost);
@@ -264,7 +262,7 @@ impl Lab {
         self.give(name, Input::Shutdown);
     }
 
-    /// Nothing reaches the host any more, nor leaves it; connections stand.
+    /// Partitions the host from the network in both directions. Its connections stay open.
     pub fn cut(&mut self, name: &str) {
         self.cut.insert(name.into());
     }
@@ -273,7 +271,7 @@ impl Lab {
         self.cut.remove(name);
     }
 
-    /// A process is gone: its connections break.
+    /// Breaks the connections of a process that has exited.
     fn gone(&mut self, name: &str, why: ConnError) {
         let host = self.hosts.get_mut(name).unwrap();
         host.node = None;
@@ -296,7 +294,7 @@ impl Lab {
         }
     }
 
-    // --- looking
+    // --- inspection
 
     pub fn node(&self, name: &str) -> &Node {
         self.hosts[name].node.as_ref().unwrap_or_else(|| panic!("{name} is down"))
@@ -310,7 +308,7 @@ impl Lab {
         self.hosts[name].node.is_some()
     }
 
-    /// Whether every process that is up serves.
+    /// Returns true if every live process is running.
     pub fn all_running(&self) -> bool {
         self.hosts.values().filter_map(|h| h.node.as_ref()).all(|n| n.state() == NodeState::Running)
     }
@@ -322,7 +320,7 @@ impl Lab {
         self.hosts.iter().find(|(_, h)| active(h)).map(|(name, _)| name.clone())
     }
 
-    /// When an event of a kind was seen first since `from` (milliseconds), and where.
+    /// Returns the time and node of the first matching event since `from` milliseconds.
     pub fn first(&self, from: u64, is: impl Fn(&Event) -> bool) -> Option<(u64, &str)> {
         self.events.iter().find(|(ms, _, e)| *ms >= from && is(e)).map(|(ms, name, _)| (*ms, &**name))
     }
@@ -333,14 +331,14 @@ impl Lab {
 
     // --- time
 
-    /// Runs for so many milliseconds.
+    /// Runs for `ms` milliseconds.
     pub fn run(&mut self, ms: u64) {
         let until = self.now + ms * 1_000_000;
         while self.step(until) {}
         self.now = until;
     }
 
-    /// Runs until something holds; panics after `limit` milliseconds, with the last events.
+    /// Runs until the condition holds. Panics with the last events after `limit` milliseconds.
     pub fn run_until(&mut self, limit: u64, what: &str, holds: impl Fn(&Lab) -> bool) {
         let until = self.now + limit * 1_000_000;
         while !holds(self) {
@@ -352,7 +350,7 @@ impl Lab {
         }
     }
 
-    /// Does the next thing, if it comes before `until`.
+    /// Executes the next action if it is due before `until`.
     fn step(&mut self, until: u64) -> bool {
         let Some(&Reverse((at, made))) = self.heap.peek() else { return false };
         if at > until {
@@ -398,7 +396,7 @@ impl Lab {
         self.give(name, input);
     }
 
-    /// Hands an input to a node, now.
+    /// Delivers an input to a node immediately.
     pub fn give(&mut self, name: &str, input: Input) {
         let now = self.time();
         let host = self.hosts.get_mut(name).unwrap();
@@ -432,7 +430,7 @@ impl Lab {
         }
     }
 
-    /// Carries out what a node put out.
+    /// Executes a node's outputs.
     fn after(&mut self, name: &str) {
         let host = self.hosts.get_mut(name).unwrap();
         let incarnation = host.incarnation;
@@ -505,7 +503,7 @@ impl Lab {
 
     fn connect(&mut self, from: End, to: &str, port: u16) {
         if self.cut.contains(to) || self.cut.contains(&from.0) {
-            return; // nobody answers
+            return; // the connection attempt is dropped
         }
         let listener =
             self.hosts.get(to).and_then(|h| h.node.as_ref()).and_then(|node| {
@@ -530,7 +528,7 @@ impl Lab {
         conn
     }
 
-    // --- a client
+    // --- client
 
     /// Connects to a listener of a node.
     pub fn dial(&mut self, to: &str, listener: Listener) -> Client {
@@ -551,14 +549,14 @@ impl Lab {
         id
     }
 
-    /// Sends any bytes as a frame.
+    /// Sends arbitrary bytes as a frame.
     pub fn send_raw(&mut self, client: &Client, frame: Rope) {
         let incarnation = self.hosts[&client.to].incarnation;
         let input = Input::Frame { conn: client.theirs, frame };
         self.at(LATENCY, What::Input(client.to.clone(), incarnation, input));
     }
 
-    /// The next answer on a connection, within `limit` milliseconds.
+    /// Waits up to `limit` milliseconds for the next response on a connection.
     pub fn answer(&mut self, client: &Client, limit: u64) -> Option<Rope> {
         let until = self.now + limit * 1_000_000;
         loop {
@@ -573,12 +571,12 @@ impl Lab {
         }
     }
 
-    /// Whether the node closed the connection.
+    /// Returns true if the node closed the connection.
     pub fn is_closed(&self, client: &Client) -> bool {
         self.closed.contains(&client.conn)
     }
 
-    /// Asks, waits, and looks at the answer.
+    /// Sends a request, waits for the response and inspects it.
     pub fn ask<'a, R: Request<'a>, T>(
         &mut self,
         client: &mut Client,
@@ -597,7 +595,7 @@ impl Lab {
     }
 }
 
-/// A step in words, with why its node has a timer, for a livelock's report.
+/// Describes an action, including the cause of a timer, for a livelock report.
 fn describe(what: &What, lab: &Lab) -> String {
     match what {
         What::Input(name, _, input) => format!("{name} {input:?}"),
@@ -620,7 +618,7 @@ pub struct Client {
 }
 
 impl Client {
-    /// The connection as its node knows it.
+    /// Returns the connection's id on the node's side.
     pub fn at_node(&self) -> ConnId {
         self.theirs
     }

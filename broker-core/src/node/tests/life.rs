@@ -1,4 +1,4 @@
-//! What a class sees of a cluster: it starts, serves, loses a node, gets it back, and stops.
+//! Cluster lifecycle: starting, serving, losing and regaining a node, and stopping.
 
 use alloc::format;
 use alloc::string::String;
@@ -18,7 +18,7 @@ use crate::event::{Event, FenceReason};
 use crate::io::Listener;
 use crate::node::NodeState;
 
-/// Starts everything and waits until it serves.
+/// Starts all nodes and waits until they are running.
 pub(super) fn started(mut lab: Lab) -> Lab {
     lab.start_all();
     lab.run_until(20_000, "every node serves", Lab::all_running);
@@ -42,7 +42,8 @@ pub(super) fn create_topic(lab: &mut Lab, client: &mut Client, name: &str, parti
     assert_eq!(error.0, 0, "{}", error.1);
 }
 
-/// Leader, leader epoch, ISR of a partition as a broker tells it; absent while the broker does not know the topic.
+/// Returns a partition's leader, leader epoch and ISR as a broker reports them, or `None` if it does not know
+/// the topic yet.
 fn partition(
     lab: &mut Lab,
     client: &mut Client,
@@ -57,7 +58,7 @@ fn partition(
     })
 }
 
-/// Waits until a broker tells that a partition is as wanted.
+/// Waits until a broker reports the partition in the wanted state.
 fn wait_for(
     lab: &mut Lab,
     client: &mut Client,
@@ -93,7 +94,7 @@ fn batch(values: &[&str]) -> Rope {
     Rope::from(builder.finish(&codecs::StdCodecs, &BatchOptions::default()).unwrap())
 }
 
-/// Produces to a partition; the error and the base offset.
+/// Produces to a partition and returns the error and the base offset.
 pub(super) fn produce(
     lab: &mut Lab,
     client: &mut Client,
@@ -167,7 +168,7 @@ fn a_cluster_starts_serves_and_describes_itself() {
     let request = DescribeClusterRequest { endpoint_type: 1, ..DescribeClusterRequest::default() };
     let brokers = lab.ask(&mut c, 2, &request, |r| r.brokers.iter().map(|b| b.broker_id).collect::<Vec<_>>());
     assert_eq!(brokers, [1, 2, 3]);
-    // Passed on to the controller.
+    // Forwarded to the controller.
     let partition = describe_quorum_request::PartitionData { partition_index: 0 };
     let topic = describe_quorum_request::TopicData {
         topic_name: "__cluster_metadata".into(),
@@ -309,7 +310,7 @@ fn another_controller_takes_over_and_nobody_is_fenced() {
     assert_eq!(lab.first(killed, |e| matches!(e, Event::BrokerFenced { .. })), None);
     lab.start(&first);
     lab.run_until(10_000, "it returns", Lab::all_running);
-    // Two of three lost: nothing can be decided, but what there is goes on.
+    // With two of three controllers down, no change can be committed, but existing partitions keep working.
     let two: Vec<String> = ["controller-101", "controller-102"].iter().map(|n| String::from(*n)).collect();
     two.iter().for_each(|n| lab.kill(n));
     lab.run(8_000);
@@ -435,8 +436,9 @@ fn a_broker_that_restarts_within_its_session_waits_for_the_old_one_to_end() {
     assert_eq!(lab.node("broker-1").state(), NodeState::Starting);
     lab.run_until(15_000, "it serves", Lab::all_running);
     let registered = |e: &Event| matches!(e, Event::BrokerRegistered { broker: 1, clean: false, .. });
-    let (at, _) = lab.first(killed, registered).expect("it registers anew");
-    // The session ends after 9 s; attempts double their distance from 100 ms on, so the next one is some seconds later.
+    let (at, _) = lab.first(killed, registered).expect("the broker registers again");
+    // The session expires after 9 s. The retry backoff doubles from 100 ms, so the next attempt is some
+    // seconds later.
     assert!((7_000..=15_000).contains(&(at - killed)), "{}", at - killed);
     wait_for(&mut lab, &mut c, 5_000, "purchases", 0, |p| p.2.len() == 3);
 }
@@ -446,7 +448,7 @@ fn a_request_on_its_way_survives_the_controller_that_should_have_answered() {
     let mut lab = started(Lab::new(1, 3, &[]));
     let mut c = client(&mut lab, 1);
     let active = lab.active_controller().unwrap();
-    // Silent, not gone: the request hangs on the connection to it.
+    // The controller is partitioned, not dead, so the request hangs on its connection.
     lab.cut(&active);
     let topic = CreatableTopic {
         name: "late".into(),
@@ -561,7 +563,7 @@ fn power_lost_everywhere_loses_nothing_of_what_was_agreed() {
     lab.check_invariants();
 }
 
-/// Sets one setting of a resource; the error and its text.
+/// Sets one setting of a resource and returns the error and its message.
 pub(super) fn alter_config(
     lab: &mut Lab,
     c: &mut Client,

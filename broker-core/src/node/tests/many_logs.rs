@@ -12,7 +12,7 @@ use crate::replica::ReplicaRole;
 
 const LOGS: i32 = 450;
 
-/// A broker that has all of them.
+/// Returns a broker with `LOGS` logs.
 fn full() -> Lab {
     let mut lab = Lab::new(1, 1, &[]);
     lab.start_all();
@@ -31,11 +31,11 @@ fn full() -> Lab {
 }
 
 fn leads_all(lab: &Lab) -> bool {
-    let replicas = lab.node("broker-1").replicas().expect("it is a broker");
+    let replicas = lab.node("broker-1").replicas().expect("broker-1 has the broker role");
     replicas.partitions().filter(|r| r.role == ReplicaRole::Leader).count() == LOGS as usize
 }
 
-/// Starts it again.
+/// Restarts the broker.
 fn start(lab: &mut Lab) {
     lab.events.clear();
     lab.start("broker-1");
@@ -46,7 +46,7 @@ fn opened(lab: &Lab) -> usize {
     lab.events.iter().filter(|(_, _, event)| matches!(event, Event::LogOpened { .. })).count()
 }
 
-/// Whether the mark of a clean shutdown was there.
+/// Returns, for each start, whether the clean shutdown marker was present.
 fn clean(lab: &Lab) -> Vec<bool> {
     let clean = lab.events.iter().filter_map(|(_, _, event)| match event {
         Event::Started { clean } => Some(*clean),
@@ -77,7 +77,7 @@ fn they_are_opened_in_steps_and_all_of_them_are_led_again() {
 fn they_are_closed_in_steps_before_the_mark_of_a_clean_shutdown() {
     let mut lab = full();
     stop(&mut lab);
-    // SIGTERM comes before all of them are open: the mark speaks for the others, too.
+    // SIGTERM arrives before all logs are open. The marker also covers the unopened ones.
     start(&mut lab);
     stop(&mut lab);
     assert_eq!((opened(&lab), clean(&lab)), (LOGS as usize, [true].into()));

@@ -1,5 +1,5 @@
-//! Members of both protocols in one group, and groups that become the one kind or the other; when the offsets of a group
-//! go, and what becomes of them when their topic does.
+//! Groups with members of both protocols, upgrades and downgrades, offset expiration, and offsets of deleted
+//! topics.
 
 use alloc::string::{String, ToString};
 use alloc::vec;
@@ -15,10 +15,10 @@ use super::consumer_groups::{Consumer, Owned, World, sizes};
 use super::lab::{Client, Lab};
 use crate::io::Listener;
 
-/// Groups do not wait for more members.
+/// Disables the initial rebalance delay.
 const AT_ONCE: [(&str, &str); 1] = [("group.initial.rebalance.delay.ms", "0")];
 
-/// A consumer that speaks the classic protocol.
+/// A consumer that uses the classic protocol.
 struct Old {
     id: String,
     instance: Option<&'static str>,
@@ -71,7 +71,7 @@ impl Old {
         }
     }
 
-    /// Asks to join and does not wait for the answer, which is lost.
+    /// Sends JoinGroup and discards the response, as if it were lost.
     fn join_and_forget(&mut self, world: &mut World) {
         let metadata = self.subscription(world);
         let mut client = world.lab.dial("broker-1", Listener::Broker);
@@ -105,7 +105,7 @@ impl Old {
         ErrorCode::MEMBER_ID_REQUIRED
     }
 
-    /// Who leads a classic generation gives itself everything.
+    /// Sends SyncGroup. The leader of a classic generation assigns everything to itself.
     fn sync(&mut self, world: &mut World, leads: bool) -> ErrorCode {
         use wire::records::ConsumerProtocolAssignment;
         let all = ConsumerProtocolAssignment {
@@ -189,7 +189,7 @@ fn a_classic_group_becomes_one_of_the_new_protocol_and_goes_back() {
     assert_eq!((old.has(), sizes(&[&new])), (2, vec![2]));
     assert_eq!(world.describe("g").0, "Stable");
     assert_eq!(old.beat(&mut world), ErrorCode::NONE);
-    // The last one of the consumer protocol leaves.
+    // The last consumer-protocol member leaves.
     new.leave(&mut world, -1);
     world.lab.run(100);
     let (state, epoch, ..) = world.describe("g");
@@ -326,7 +326,7 @@ fn a_classic_member_commits_in_an_older_generation_what_it_has_had_since() {
     new.beat(&mut world).unwrap();
     assert_eq!(old.beat(&mut world), ErrorCode::NONE);
     assert_eq!((old.generation, old.has()), (1, 2), "it gives up what is the other's from now on");
-    // It says so, and is in the next generation; but the answer is lost.
+    // The member reports this and moves to the next generation, but the response is lost.
     old.join_and_forget(&mut world);
     let kept = *old.owned.values().next().unwrap().first().unwrap();
     let gone = (0..4).find(|p| !old.owned.values().any(|kept| kept.contains(p))).unwrap();
@@ -336,7 +336,7 @@ fn a_classic_member_commits_in_an_older_generation_what_it_has_had_since() {
     assert_eq!(commit(&mut world, &id, 9, kept), ErrorCode::ILLEGAL_GENERATION);
 }
 
-/// Whatever an administrator has written meanwhile.
+/// Retention counts from the last member's departure, regardless of later commits by an administrator.
 #[test]
 fn the_offsets_of_a_group_go_some_time_after_its_last_member() {
     let settings =
@@ -378,8 +378,8 @@ fn create_on(lab: &mut Lab, client: &mut Client, name: &str, broker: i32) {
     lab.run(500);
 }
 
-/// The coordinator was away when the topic was deleted and made again, so the offsets are there still: who names the topic
-/// by its id is not told them, and who names it by its name is, as by Kafka.
+/// The coordinator was down while the topic was recreated, so the old offsets remain. As in Kafka, a fetch by
+/// topic id does not return them, but a fetch by name does.
 #[test]
 fn offsets_of_a_topic_that_was_made_again_are_not_those_of_the_next_one() {
     let mut lab = Lab::new(2, 1, &[]);
@@ -423,7 +423,7 @@ fn offsets_of_a_topic_that_was_made_again_are_not_those_of_the_next_one() {
     assert_eq!((fetch(&mut world, id), fetch(&mut world, Uuid::ZERO)), (-1, 7));
 }
 
-/// Groups stay where they are until the broker is started again.
+/// Groups keep their partitions until the broker restarts.
 #[test]
 fn the_partitions_of_the_offsets_topic_are_counted_when_a_broker_starts() {
     let mut world = World::new(&AT_ONCE, &[("purchases", 4)]);

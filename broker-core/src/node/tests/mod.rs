@@ -1,4 +1,4 @@
-//! Nodes working together: what no part shows alone.
+//! Integration tests of whole nodes and small clusters.
 
 mod consumer_groups;
 mod directories;

@@ -1,4 +1,4 @@
-//! Clients with quotas: what they are told, and how fast they are in the long run although they do not care.
+//! Client quotas: the reported throttle times, and the long-run rate of clients that ignore them.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -19,7 +19,7 @@ use crate::io::Listener;
 
 const QUOTA: f64 = 1024.0;
 
-/// A broker with the topic `t`, and a quota for the lab's client.
+/// Returns a broker with the topic `t` and a quota for the test client.
 fn limited(key: &'static str, value: f64) -> (Lab, Client, Uuid) {
     let mut lab = Lab::new(1, 1, &[]);
     lab.start_all();
@@ -40,7 +40,7 @@ fn alter(lab: &mut Lab, client: &mut Client, key: &'static str, value: Option<f6
     lab.run(1_000);
 }
 
-/// Error and milliseconds to wait.
+/// Returns the error and the throttle time in milliseconds.
 fn create_topic(lab: &mut Lab, client: &mut Client, name: &'static str, partitions: i32) -> (i16, i32) {
     let topic = CreatableTopic {
         name: name.into(),
@@ -63,7 +63,7 @@ fn produce_request(topic_id: Uuid, bytes: usize, acks: i16) -> ProduceRequest<'s
     ProduceRequest { transactional_id: None, acks, timeout_ms: 30_000, topic_data }
 }
 
-/// Milliseconds to wait.
+/// Returns the throttle time in milliseconds.
 fn produce(lab: &mut Lab, client: &mut Client, topic: Uuid, bytes: usize) -> i32 {
     let request = produce_request(topic, bytes, 1);
     lab.ask(client, 13, &request, |r| {
@@ -72,7 +72,7 @@ fn produce(lab: &mut Lab, client: &mut Client, topic: Uuid, bytes: usize) -> i32
     })
 }
 
-/// Session, milliseconds to wait and bytes.
+/// Returns the session id, the throttle time in milliseconds and the number of bytes.
 fn fetch(
     lab: &mut Lab,
     client: &mut Client,
@@ -115,14 +115,15 @@ fn a_producer_is_as_fast_as_its_quota_in_the_long_run() {
         waits.push(produce(&mut lab, &mut client, topic, 1_000));
         at.push(lab.ms());
     }
-    // Ten seconds' worth go through at once; the request that goes over it is told what its excess is worth.
+    // Ten seconds' worth passes immediately. The request that exceeds it gets a throttle time proportional to
+    // the excess.
     let free = waits.iter().take_while(|wait| **wait == 0).count();
     assert_eq!(free, (10.0 * QUOTA) as usize / bytes);
     let excess = ((free + 1) * bytes) as f64 - 10.0 * QUOTA;
     let expected = (excess / QUOTA * 1000.0) as i32;
     assert!((expected - 50..=expected).contains(&waits[free]), "{} instead of {expected}", waits[free]);
-    // From then on each request waits in the broker until its predecessor's time is over. Samples that begin and expire
-    // let the rate swing around the quota by some per cent for minutes, in Kafka as well.
+    // From then on each request waits in the broker until the previous throttle has ended. As in Kafka,
+    // samples that start and expire make the rate oscillate a few percent around the quota for minutes.
     let took = (at[500] - at[100]) as f64 / 1000.0;
     let rate = (400 * bytes) as f64 / took;
     assert!((QUOTA * 0.95..=QUOTA * 1.05).contains(&rate), "{rate} bytes a second");
@@ -142,7 +143,7 @@ fn a_producer_without_answers_is_held_up_all_the_same() {
     for _ in 0..3 {
         lab.send(&mut client, 13, &produce_request(topic, 10_000, 0));
     }
-    // The third is looked at when the second's time is over.
+    // The third request is processed when the second one's throttle ends.
     let end = |lab: &Lab| {
         let mut replicas = lab.node("broker-1").replicas().unwrap().partitions();
         replicas.next().unwrap().log.unwrap().log_end_offset()
@@ -161,12 +162,12 @@ fn a_quota_outlives_the_broker_and_holds_for_whom_it_names() {
     lab.run_until(20_000, "broker-1 serves", Lab::all_running);
     let mut client = lab.dial("broker-1", Listener::Broker);
     assert!(produce(&mut lab, &mut client, topic, 20_000) > 5_000);
-    // No client id, and so none that has a quota.
+    // Without a client id, no quota applies.
     let request = produce_request(topic, 20_000, 1);
     let other = lab.dial("broker-1", Listener::Broker);
     let frame = encode_request(13, 7, None, &request).unwrap();
     lab.send_raw(&other, frame.slice(4, frame.len() - 4));
-    let answer = lab.answer(&other, 100).expect("it is answered");
+    let answer = lab.answer(&other, 100).expect("the broker responds");
     let (_, answer) = wire::frame::decode_response::<ProduceRequest<'_>>(&answer, 13).unwrap();
     assert_eq!(answer.throttle_time_ms, 0);
 }
@@ -179,13 +180,13 @@ fn a_throttled_fetch_is_empty_and_what_it_wanted_comes_later() {
     }
     let (session, wait, bytes) = fetch(&mut lab, &mut client, topic, Some(0), (0, 0));
     assert!(session > 0 && wait == 0);
-    // As much as ten seconds are worth, in whole batches.
+    // Ten seconds' worth, in whole batches.
     assert!((9_000..=10_240).contains(&bytes), "{bytes}");
     let (same, wait, nothing) = fetch(&mut lab, &mut client, topic, Some(9), (session, 1));
     assert_eq!((same, nothing), (session, 0));
     assert!(wait > 5_000, "{wait}");
     let told = lab.ms();
-    // The session remembers what was wanted, although the answer said nothing of it.
+    // The session remembers the requested partition, although the response omitted it.
     let (same, next_wait, bytes) = fetch(&mut lab, &mut client, topic, None, (session, 2));
     assert!(lab.ms() - told >= wait as u64 - 1, "the broker listens again after {} ms", lab.ms() - told);
     assert_eq!(same, session);
@@ -197,7 +198,7 @@ fn a_throttled_fetch_is_empty_and_what_it_wanted_comes_later() {
         bytes = fetch(&mut lab, &mut client, topic, None, (session, epoch)).2;
         epoch += 1;
     }
-    // A request that would begin a session begins none while it is throttled.
+    // A throttled request does not create a session.
     let (none, wait, bytes) = fetch(&mut lab, &mut client, topic, Some(0), (session, 0));
     assert_eq!((none, bytes), (0, 0));
     assert!(wait > 0);

@@ -90,7 +90,7 @@ fn a_gap_is_kept_if_the_topic_is_or_was_compacted() {
     }
 }
 
-/// The gap may be a tail that a power loss took, and only the leader can show that.
+/// The gap may be a tail lost in a power failure, which only the leader can reveal.
 #[test]
 fn a_follower_fetches_again_from_a_gap_in_a_compacted_log() {
     let mut lab = started(Lab::new(2, 1, &[("log.dirs", "b")]));

@@ -1,5 +1,5 @@
-//! Requests about transactions as Kafka's clients and brokers sent them: our answers are Kafka's, byte for byte, but for
-//! the times in them.
+//! Replays transaction requests recorded from Kafka's clients and brokers. The responses must equal Kafka's
+//! byte for byte, apart from timestamps.
 
 use alloc::format;
 use alloc::string::String;
@@ -13,7 +13,7 @@ use wire::{ApiKey, Message, Reader, Rope};
 use super::lab::Lab;
 use crate::io::Listener;
 
-/// The recorded pairs of an API, in their order: request and response.
+/// Returns the recorded requests and responses of an API, in order.
 pub(super) fn recorded(api: &str) -> Vec<(Vec<u8>, Vec<u8>)> {
     let lines = include_str!("../../../../crates/wire/tests/data/frames.jsonl").lines();
     let field = |line: &str, name: &str| {
@@ -29,18 +29,18 @@ pub(super) fn recorded(api: &str) -> Vec<(Vec<u8>, Vec<u8>)> {
     of_api.map(|line| (hex(field(line, "request")), hex(field(line, "response")))).collect()
 }
 
-/// Sends a recorded request to a broker; its answer.
+/// Sends a recorded request to a broker and returns the response.
 pub(super) fn replay(lab: &mut Lab, broker: i32, request: &[u8]) -> Vec<u8> {
     let client = lab.dial(&format!("broker-{broker}"), Listener::Broker);
     lab.send_raw(&client, Rope::from(Bytes::copy_from_slice(request)));
-    lab.answer(&client, 30_000).expect("an answer").to_bytes().to_vec()
+    lab.answer(&client, 30_000).expect("the broker responds").to_bytes().to_vec()
 }
 
 pub(super) fn leader(lab: &Lab, topic: &str, partition: i32) -> i32 {
     lab.node("broker-1").image().topics.topic_named(topic).unwrap().partitions[&partition].leader
 }
 
-/// InitProducerId until there is an id.
+/// Retries InitProducerId until it returns an id.
 fn init(lab: &mut Lab, broker: i32, id: Option<&'static str>) -> (i64, i16) {
     for _ in 0..50 {
         let mut client = lab.dial(&format!("broker-{broker}"), Listener::Broker);
@@ -100,11 +100,11 @@ fn the_recorded_requests_are_answered_as_kafka_did() {
     let describe = recorded("DescribeTransactions");
     let nope = &describe[0];
     assert_eq!(replay(&mut lab, coordinator, &nope.0), nope.1);
-    // Five transactions more, to the epoch of the recording.
+    // Run five more transactions to reach the recording's epoch.
     for epoch in 1..6u8 {
         for (frame, name) in [(&add, "add"), (&end, "end")] {
             let mut frame = frame.clone();
-            // The producer's epoch stands behind its id, 2000.
+            // The producer epoch follows the producer id, 2000.
             let id = 2000i64.to_be_bytes();
             let at = frame.windows(8).position(|w| w == id).unwrap() + 9;
             frame[at] = epoch;

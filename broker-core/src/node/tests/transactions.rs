@@ -1,4 +1,4 @@
-//! Transactions over nodes that work together: stories of one producer, and seeds in which anything dies at any moment.
+//! Transactions across several nodes: scripted cases with one producer, and seeded runs with random crashes.
 
 use alloc::string::String;
 use alloc::vec;
@@ -50,7 +50,7 @@ fn cluster_with(brokers: i32, state_partitions: i32, data_partitions: i32, confi
     lab
 }
 
-/// One request over a connection of its own; nothing when the broker is down or dies before it answers.
+/// Sends one request on a new connection. Returns `None` if the broker is down or crashes before responding.
 fn ask<'a, R: Request<'a>, T>(
     lab: &mut Lab,
     broker: i32,
@@ -72,7 +72,7 @@ fn ask<'a, R: Request<'a>, T>(
     Some(look(R::Response::decode(&mut reader, version).unwrap()))
 }
 
-/// Who leads a partition, as any broker that is up sees it.
+/// Returns a partition's leader as seen by any live broker.
 fn leader(lab: &Lab, topic: &str, partition: i32) -> i32 {
     let up = (1..=3).map(|id| format!("broker-{id}")).filter(|name| lab.is_up(name));
     let mut leaders = up.filter_map(|name| {
@@ -89,7 +89,7 @@ fn coordinator(lab: &Lab, id: &str) -> i32 {
     leader(lab, STATE, topics.of_transaction(id).unwrap())
 }
 
-/// A producer of transactions of version 2, which tries again as clients do.
+/// A producer that uses transaction version 2 and retries like a real client.
 #[derive(Clone, Debug)]
 struct Producer {
     id: &'static str,
@@ -97,7 +97,7 @@ struct Producer {
     producer_id: i64,
     epoch: i16,
     sequences: SortedMap<i32, i32>,
-    /// Of Produce: 12 for transactions of version 2, less for older ones.
+    /// Produce version: 12 for transaction version 2, lower for older ones.
     version: i16,
 }
 
@@ -123,7 +123,7 @@ impl Producer {
         ask(lab, to, 5, &request, look).unwrap_or(Err(ErrorCode::NETWORK_EXCEPTION))
     }
 
-    /// InitProducerId until it is answered.
+    /// Retries InitProducerId until it succeeds.
     fn init(&mut self, lab: &mut Lab) {
         for _ in 0..600 {
             match self.init_once(lab) {
@@ -177,7 +177,7 @@ impl Producer {
         ask(lab, to, self.version, &request, look).unwrap_or(Err(ErrorCode::NETWORK_EXCEPTION))
     }
 
-    /// Until it is appended, or only another epoch helps.
+    /// Retries until the record is appended, or the error requires a new epoch.
     fn produce(&mut self, lab: &mut Lab, partition: i32, value: &str) -> Result<i64, ErrorCode> {
         for _ in 0..600 {
             match self.produce_once(lab, partition, value) {
@@ -260,7 +260,7 @@ impl Producer {
     }
 }
 
-/// What a consumer reads from a partition, by its isolation.
+/// Returns the values that a consumer reads from a partition at the given isolation level.
 fn read(lab: &mut Lab, partition: i32, committed_only: bool) -> Vec<String> {
     let mut values = Vec::new();
     let mut offset = 0;
@@ -292,7 +292,7 @@ fn read(lab: &mut Lab, partition: i32, committed_only: bool) -> Vec<String> {
             aborted.sort_unstable();
             take(part.records.as_ref().unwrap(), aborted, offset, &mut values)
         });
-        let next = next.expect("the leader lives");
+        let next = next.expect("the leader is up");
         if next == offset {
             return values;
         }
@@ -300,7 +300,8 @@ fn read(lab: &mut Lab, partition: i32, committed_only: bool) -> Vec<String> {
     }
 }
 
-/// A consumer's way to leave out what was aborted (`CompletedFetch`). The offset to go on from.
+/// Collects values, skipping aborted transactions as a consumer does (`CompletedFetch`). Returns the next
+/// offset.
 fn take(records: &Rope, mut aborted: Vec<(i64, i64)>, mut offset: i64, values: &mut Vec<String>) -> i64 {
     let mut inside: SortedSet<i64> = SortedSet::new();
     for batch in Batches::new(records).map_while(Result::ok) {
@@ -310,7 +311,7 @@ fn take(records: &Rope, mut aborted: Vec<(i64, i64)>, mut offset: i64, values: &
         }
         offset = header.next_offset();
         if header.is_control() {
-            // The marker of an aborted transaction ends what is left out.
+            // The abort marker ends the skipped range.
             inside.remove(&header.producer_id);
             continue;
         }
@@ -424,7 +425,7 @@ fn a_transaction_that_takes_too_long_is_aborted_and_its_producer_goes_on() {
     producer.produce(&mut lab, 0, "slow").unwrap();
     lab.run(4_000);
     assert_eq!(state(&lab, "shop-tx"), Some(TransactionState::Ongoing));
-    // The coordinator looks every ten seconds.
+    // The coordinator checks every ten seconds.
     lab.run(12_000);
     assert_eq!(state(&lab, "shop-tx"), Some(TransactionState::CompleteAbort));
     assert_eq!(producer.produce_once(&mut lab, 0, "late"), Err(ErrorCode::INVALID_PRODUCER_EPOCH));
@@ -438,8 +439,8 @@ fn a_transaction_that_takes_too_long_is_aborted_and_its_producer_goes_on() {
     assert_eq!(read(&mut lab, 0, true), ["in time"]);
 }
 
-/// `transaction.partition.verification.enable` is about older producers: partitions join transactions of version 2 by
-/// being written to, verified or not.
+/// `transaction.partition.verification.enable` affects only older producers. In transaction version 2 a write
+/// always adds its partition.
 #[test]
 fn without_verification_partitions_join_all_the_same() {
     let off = [("transaction.partition.verification.enable", "false")];
@@ -484,7 +485,8 @@ fn a_new_coordinator_completes_what_was_decided() {
     assert_eq!(producer.epoch, 1, "the decision was taken once");
 }
 
-/// The log of the coordinator is gone when it wants to write that a transaction is complete: the next one does it.
+/// The coordinator loses its log before it can write the completion record, so the next coordinator writes
+/// it.
 #[test]
 fn a_coordinator_without_its_log_leaves_the_rest_to_the_next() {
     let mut lab = cluster_with(3, 1, 2, &[("log.dirs", "data/a,data/b"), ("metadata.log.dir", "data/m")]);
@@ -507,7 +509,7 @@ fn a_coordinator_without_its_log_leaves_the_rest_to_the_next() {
     lab.check_invariants();
 }
 
-/// A producer of before KIP-890's second part adds partitions itself, and keeps its epoch.
+/// A producer from before part 2 of KIP-890 adds partitions itself and keeps its epoch.
 #[test]
 fn an_older_producer_adds_partitions_itself_and_is_verified() {
     let mut lab = cluster(3, 1, 2);
@@ -536,15 +538,17 @@ fn an_older_producer_adds_partitions_itself_and_is_verified() {
     assert_eq!(states(&lab, "shop-tx").last(), Some(&("CompleteAbort", 0)));
 }
 
-/// What is known of one transaction: its two values, whether its commit was asked for, and what was answered.
+/// One transaction: the value written to both partitions, whether it requested a commit, and the acknowledged
+/// result.
 struct Outcome {
     value: String,
     commit: bool,
     answered: Option<bool>,
 }
 
-/// Crashes of brokers at random instants, of which one coordinates and all lead: afterwards no transaction hangs, each
-/// is seen in both partitions or in none, those that were acknowledged are seen, and the last stable offset is the end.
+/// Crashes brokers at random instants; one of them is the coordinator and all are leaders. Afterwards no
+/// transaction hangs, each is visible in both partitions or neither, acknowledged commits are visible, and
+/// the last stable offset is the log end offset.
 fn explore(seed: u64) {
     let mut lab = cluster(3, 2, 2);
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
@@ -565,7 +569,7 @@ fn explore(seed: u64) {
         let mut answered = None;
         if down.is_none() && chance(2) == 0 {
             let name = format!("broker-{}", 1 + chance(3));
-            // Within what a transaction takes here, a little more than twenty milliseconds.
+            // Within the duration of one transaction, a little over 20 ms here.
             lab.doom(&name, u64::from(chance(30_000)));
             down = Some((name, lab.ms()));
         }
@@ -601,7 +605,7 @@ fn explore(seed: u64) {
     }
 }
 
-/// Starts who died; one whose time had not come is spared.
+/// Restarts a killed node, or cancels its kill if that has not happened yet.
 fn revive(lab: &mut Lab, name: &str) {
     lab.spare();
     if !lab.is_up(name) {

@@ -1,8 +1,8 @@
-//! What replicas of the metadata log say to each other, apart from its wire form.
+//! Raft requests and responses, independent of the wire format.
 //!
-//! Requests and answers are small values of their own, so that an input can wait while the election state is being
-//! made durable, and so that what the protocol does can be read without the nesting of topics and partitions. This
-//! module turns them into Kafka's messages and back, and refuses what speaks of another cluster or partition.
+//! Messages are small owned values, so that an input can be queued while the election state is being
+//! persisted, and so that the protocol logic is free of the nesting of topics and partitions. This module
+//! converts them to and from Kafka's messages, and rejects messages for another cluster or partition.
 
 mod write;
 
@@ -20,7 +20,7 @@ pub(super) use write::Writing;
 /// The topic of the metadata log.
 pub const METADATA_TOPIC: &str = "__cluster_metadata";
 
-/// What one replica asks of another.
+/// A request to a replica of the metadata log.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Request {
     Vote(Vote),
@@ -28,31 +28,31 @@ pub(super) enum Request {
     EndQuorumEpoch(EndQuorumEpoch),
     Fetch(Fetch),
     FetchSnapshot(FetchSnapshot),
-    /// Asked by clients and by brokers on their behalf.
+    /// Sent by clients, and by brokers on their behalf.
     DescribeQuorum,
-    /// Asked by the same, and by a controller that joins.
+    /// Sent by clients, by brokers on their behalf, and by a controller that auto-joins.
     AddVoter(AddVoter),
     RemoveVoter(RemoveVoter),
     UpdateVoter(UpdateVoter),
-    /// Asked of a node that is to vote.
+    /// Sent to a node that is about to become a voter.
     ApiVersions,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Vote {
-    /// Whom it is meant for.
+    /// The intended recipient.
     pub(super) voter: Option<ReplicaKey>,
     pub(super) replica: ReplicaKey,
-    /// The epoch in which it stands; in a pre-vote the epoch in which it is.
+    /// The candidate's new epoch, or its current epoch in a pre-vote.
     pub(super) epoch: i32,
-    /// The end of its log.
+    /// The end of the candidate's log.
     pub(super) last: OffsetAndEpoch,
     pub(super) pre_vote: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct BeginQuorumEpoch {
-    /// Whom it is meant for.
+    /// The intended recipient.
     pub(super) voter: Option<ReplicaKey>,
     pub(super) leader: i32,
     pub(super) epoch: i32,
@@ -69,9 +69,10 @@ pub(super) struct EndQuorumEpoch {
 pub(super) struct Fetch {
     pub(super) replica: ReplicaKey,
     pub(super) epoch: i32,
-    /// The end of its log.
+    /// The end of the fetching replica's log.
     pub(super) from: OffsetAndEpoch,
-    /// The high watermark that it knows, -1 for none; replicas of before KIP-1166 seem to know all.
+    /// The replica's high watermark, or -1 if unknown. Replicas that predate KIP-1166 appear to be fully up
+    /// to date.
     pub(super) high_watermark: i64,
     pub(super) max_bytes: i32,
     pub(super) max_wait_ms: i32,
@@ -86,10 +87,10 @@ pub(super) struct FetchSnapshot {
     pub(super) max_bytes: i32,
 }
 
-/// The answer to a [`Request`].
+/// The response to a [`Request`].
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Response {
-    /// The request was not understood as a whole.
+    /// A top-level error.
     Refused(ErrorCode),
     Vote(Standing, bool),
     BeginQuorumEpoch(Standing),
@@ -97,14 +98,14 @@ pub(super) enum Response {
     Fetch(Standing, Fetched),
     FetchSnapshot(Standing, SnapshotChunk),
     DescribeQuorum(ErrorCode, Option<QuorumDescription>),
-    /// With a text that is not the error's own.
+    /// The string replaces the error code's default message.
     AddVoter(ErrorCode, Option<String>),
     RemoveVoter(ErrorCode, Option<String>),
     UpdateVoter(Standing),
     Versions(Versions),
 }
 
-/// Where the answering replica stands: every answer says so.
+/// The responder's leader and epoch, with the error code. Every response carries them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Standing {
     pub(super) error: ErrorCode,
@@ -112,7 +113,7 @@ pub(super) struct Standing {
     pub(super) epoch: i32,
 }
 
-/// What a Fetch brought.
+/// Payload of a Fetch response.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Fetched {
     pub(super) high_watermark: Option<i64>,
@@ -122,17 +123,17 @@ pub(super) struct Fetched {
     pub(super) records: Rope,
 }
 
-/// What a FetchSnapshot brought.
+/// Payload of a FetchSnapshot response.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct SnapshotChunk {
-    /// Absent when the leader does not have it.
+    /// `None` if the leader does not have the snapshot.
     pub(super) snapshot: Option<OffsetAndEpoch>,
     pub(super) size: i64,
     pub(super) position: i64,
     pub(super) bytes: Rope,
 }
 
-/// What the leader says of the quorum.
+/// Payload of a DescribeQuorum response.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct QuorumDescription {
     pub(super) leader: i32,
@@ -150,9 +151,9 @@ pub(super) struct ReplicaDescription {
     pub(super) last_caught_up_ms: i64,
 }
 
-// --- requests, read
+// --- parsing requests
 
-/// The only partition of the only topic of a request, if these are the metadata log's.
+/// Returns the single partition of a message, which must be that of the metadata log.
 fn only<'t, T, P>(
     topics: &'t [T],
     is_metadata: impl Fn(&T) -> bool,
@@ -268,18 +269,18 @@ pub(super) fn read_describe_quorum(request: &m::DescribeQuorumRequest<'_>) -> Re
         .map_err(|_| ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)
 }
 
-// --- answers, read
+// --- parsing responses
 
 fn standing(error: i16, leader: i32, epoch: i32) -> Standing {
     Standing { error: ErrorCode(error), leader: (leader >= 0).then_some(leader), epoch }
 }
 
-/// Whether an answer as a whole is an error.
+/// Converts a response's top-level error code into a `Result`.
 fn whole(error_code: i16) -> Result<(), ErrorCode> {
     if error_code == 0 { Ok(()) } else { Err(ErrorCode(error_code)) }
 }
 
-/// The answer, or the refusal that it is.
+/// Turns an error into [`Response::Rejected`].
 fn or_refused(response: Result<Response, ErrorCode>) -> Response {
     response.unwrap_or_else(Response::Refused)
 }
@@ -327,7 +328,7 @@ pub(super) fn read_fetch_response(response: m::FetchResponse<'_>) -> Response {
     or_refused(whole(response.error_code).and_then(|()| {
         let p = only(&response.responses, is_metadata, |t| &t.partitions, |p| p.partition_index)?;
         let at = standing(p.error_code, p.current_leader.leader_id, p.current_leader.leader_epoch);
-        // A point with one part missing is kept as it is: the follower refuses it.
+        // A position with only one part missing is kept as it is, for the follower to reject.
         let point = |epoch: i32, offset: i64| {
             (epoch != -1 || offset != -1).then(|| OffsetAndEpoch::new(offset, epoch))
         };

@@ -1,4 +1,4 @@
-//! Requests and answers as Kafka's messages: the writing half. What a version has no room for is left out.
+//! Conversion of requests and responses to Kafka's messages. Fields that a version lacks are omitted.
 
 use alloc::borrow::Cow;
 use alloc::sync::Arc;
@@ -15,13 +15,13 @@ use super::{
     ReplicaDescription, SnapshotChunk, Standing, Vote,
 };
 
-/// What every request says of its sender and goes to: shared by the writers.
+/// Builds Kafka messages from the sender's context.
 pub(in crate::raft) struct Writing<'a> {
     pub(in crate::raft) cluster_id: &'a str,
     pub(in crate::raft) voters: &'a VoterSet,
     /// This node's own listeners.
     pub(in crate::raft) local: &'a [(Arc<str>, Endpoint)],
-    /// Where the leader is, whether it votes or not.
+    /// The leader's id and endpoint, whether or not it is a voter.
     pub(in crate::raft) leader_at: Option<(i32, &'a Endpoint)>,
 }
 
@@ -151,7 +151,7 @@ impl<'a> Writing<'a> {
         }
     }
 
-    // --- answers, written
+    // --- responses
 
     pub(in crate::raft) fn vote_response(
         &self,
@@ -335,7 +335,7 @@ impl<'a> Writing<'a> {
         }
     }
 
-    /// The leader's endpoint, where the version has room for it.
+    /// Returns the leader's endpoint if the version has a field for it.
     fn leader_at(
         &self,
         has_endpoints: bool,
@@ -346,7 +346,7 @@ impl<'a> Writing<'a> {
         leader.zip(at).map(|(id, at)| (id, Cow::Borrowed(&*at.host), at.port)).into_iter()
     }
 
-    /// Where a leader is: perhaps it votes no more, or the log does not say yet that it does.
+    /// Returns a leader's endpoint, even if it is no longer a voter or the log does not list it yet.
     pub(in crate::raft) fn endpoint_of_leader(&self, leader: Option<i32>) -> Option<&'a Endpoint> {
         let known = self.leader_at.filter(|(id, _)| Some(*id) == leader).map(|(_, at)| at);
         known.or_else(|| self.voters.endpoint(leader?))

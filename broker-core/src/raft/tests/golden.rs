@@ -1,4 +1,4 @@
-//! What the quorum writes, beside what Apache Kafka 4.3.1 wrote.
+//! Compares the bytes that the quorum writes with those of Apache Kafka 4.3.1.
 
 use alloc::string::ToString;
 use alloc::vec::Vec;
@@ -34,7 +34,7 @@ fn bytes(hex: &str) -> Vec<u8> {
 #[test]
 fn bootstrap_records_are_written_as_kafka_writes_them() {
     let kafkas = bytes(BOOTSTRAP);
-    // Kafka looks at its clock once more between the header and the records.
+    // Kafka reads its clock again between the header and the records.
     let (header_ms, records_ms) = (0x1a1_fad8_5c87, 0x1a1_fad8_5c96);
     let header = build(&StdCodecs, 0, header_ms, 0, None, &[]).swap_remove(0);
     let rest = build(&StdCodecs, 0, records_ms, 0, None, &default_bootstrap_records()).split_off(1);
@@ -69,7 +69,7 @@ fn the_first_append_is_kafkas() {
 
 #[test]
 fn an_epoch_begins_with_kafkas_control_batch() {
-    // Offset 0 of a cluster of three: 106 bytes, CRC 1835695928, as its dump says.
+    // Offset 0 of a three-node cluster: 106 bytes and CRC 1835695928, according to Kafka's dump.
     let nodes: Vec<_> = [101, 102, 103].map(|id| (id, wire::drive::Endpoint::new("c", 9093))).to_vec();
     let voters = super::super::VoterSet::from_static(&"CONTROLLER".into(), &nodes);
     let record = leader_change(103, &voters, &[101, 103]);

@@ -1,4 +1,4 @@
-//! The quorum as a whole: clusters in one process, with faults from seeds, and the story of single mechanisms.
+//! Tests of whole quorums in one process: seeded fault runs, and scripted cases for each mechanism.
 
 mod cluster;
 mod golden;

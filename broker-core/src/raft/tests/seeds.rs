@@ -1,5 +1,5 @@
-//! Clusters under faults from seeds: crashes, power losses, cuts, lost messages, slow disks; then they heal, and must
-//! converge.
+//! Seeded fault runs with crashes, power losses, partitions, lost messages and slow disks. After healing, the
+//! cluster must converge.
 
 extern crate std;
 
@@ -14,7 +14,7 @@ fn one_of<T: Copy>(cluster: &mut Cluster, choices: &[T]) -> T {
     choices[cluster.chance.next_u32() as usize % choices.len()]
 }
 
-/// One fault, or the end of one.
+/// Injects or heals one random fault.
 fn disturb(cluster: &mut Cluster) {
     let ids: alloc::vec::Vec<i32> = cluster.hosts.keys().copied().collect();
     let id = match cluster.leader() {
@@ -50,7 +50,7 @@ fn disturb(cluster: &mut Cluster) {
     }
 }
 
-/// Says which seed it was when a run panics.
+/// Prints the seed if a run panics.
 pub(super) struct Named(pub(super) u64);
 
 impl Drop for Named {
@@ -87,7 +87,7 @@ fn run(seed: u64) {
         let pause = Nanos::from_millis(u64::from(cluster.chance.next_u32() % 1_200));
         cluster.run_for(pause);
     }
-    // Heal: all links, all hosts. A node that was shut down is started anew, as an operator would.
+    // Heal all links and hosts. A node that was shut down is restarted, as an operator would do.
     cluster.cut.clear();
     cluster.chaos = Chaos::default();
     for id in cluster.hosts.keys().copied().collect::<alloc::vec::Vec<_>>() {
@@ -106,7 +106,7 @@ fn run(seed: u64) {
     });
 }
 
-/// More with `RAFT_SEEDS=A..B`, given when the tests are built.
+/// Set `RAFT_SEEDS=A..B` at build time to run more seeds.
 #[test]
 fn safe_under_faults_and_alive_after_them() {
     let (from, to) = match option_env!("RAFT_SEEDS").and_then(|range| range.split_once("..")) {

@@ -1,4 +1,4 @@
-//! Each mechanism of the quorum, told as a story.
+//! Scripted tests for each mechanism of the quorum.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -25,7 +25,7 @@ pub(super) fn voters(count: i32) -> VoterSet {
     VoterSet::from_static(&Arc::from("CONTROLLER"), &nodes)
 }
 
-/// A cluster with a leader, and all have applied what there is.
+/// Returns a cluster with a leader, in which all nodes have applied the whole log.
 fn settled(seed: u64, voters: i32, observers: i32) -> (Cluster, i32) {
     let mut cluster = Cluster::new(seed, voters, observers);
     cluster.history.keep_events = true;
@@ -121,7 +121,7 @@ fn a_leader_without_majority_resigns() {
     let took = cluster.now.since(before).as_millis();
     assert!((2_400..=3_000).contains(&took), "check-quorum took {took} ms");
     assert_eq!(cluster.append(leader), Err(AppendError::NotLeader));
-    // Alone it raises its epoch once, when it gives the lost one up; pre-votes that nobody grants raise no more.
+    // The isolated node bumps its epoch once, when it resigns. Rejected pre-votes do not bump it further.
     cluster.run_for(secs(30));
     assert_eq!(cluster.raft(leader).epoch(), 2);
     cluster.cut.clear();
@@ -203,7 +203,7 @@ fn an_epoch_and_a_vote_are_durable_before_they_are_told() {
     let mut cluster = Cluster::new(10, 3, 0);
     cluster.chaos = Chaos { sync_us: (300_000, 0), ..Chaos::default() };
     cluster.start(1);
-    cluster.run_for(ms(300)); // what it found is durable now
+    cluster.run_for(ms(300)); // the recovered state is durable now
     let candidate = ReplicaKey::new(2, Uuid::ZERO);
     let vote =
         Vote { voter: None, replica: candidate, epoch: 7, last: OffsetAndEpoch::new(0, 0), pre_vote: false };
@@ -292,7 +292,7 @@ fn a_new_observer_begins_with_a_snapshot() {
     cluster.append_every = None;
     cluster.run_until("convergence", secs(5), Cluster::has_converged);
     assert!(cluster.raft(12).log().log_start_offset() > 0);
-    // It comes back with what it has, and begins with that snapshot.
+    // After a restart it starts from its stored snapshot.
     cluster.kill(12);
     cluster.start(12);
     cluster.run_until("convergence", secs(5), Cluster::has_converged);
@@ -452,7 +452,8 @@ fn voters_of_a_dynamic_quorum_come_from_the_log() {
         panic!("the leader describes the quorum");
     };
     assert!(description.voters.iter().all(|voter| voter.key.directory_id == Uuid([voter.key.id as u8; 16])));
-    // An observer with an empty disk gets the voters with the snapshot, all others from theirs or from the log.
+    // An observer with an empty disk gets the voters from the fetched snapshot; the others from their own
+    // snapshot or log.
     assert!(cluster.history.snapshots_written > 0);
     cluster.kill(11);
     cluster.wipe(11);
@@ -460,7 +461,7 @@ fn voters_of_a_dynamic_quorum_come_from_the_log() {
     cluster.run_until("the snapshot", secs(5), Cluster::has_converged);
     assert!(cluster.history.snapshots_loaded > 0);
     assert_eq!((cluster.raft(11).kraft_version(), cluster.raft(11).voters().len()), (1, 3));
-    // A voter whose directory was replaced is no voter any more: it must not vote a second time.
+    // A voter whose directory was replaced is no longer a voter, since it must not vote twice.
     let other = another(&cluster, &[leader]);
     cluster.kill(other);
     cluster.wipe(other);
@@ -506,7 +507,7 @@ fn an_idle_quorum_costs_little() {
     let before = cluster.history.messages;
     cluster.run_for(secs(60));
     let messages = cluster.history.messages - before;
-    // Five replicas fetch twice a second; a request and an answer each.
+    // Five replicas fetch twice a second, with one request and one response each time.
     assert!((1_150..1_250).contains(&messages), "{messages} messages");
 }
 
@@ -519,6 +520,6 @@ fn a_dead_quorum_does_not_spin() {
     let before = cluster.history.messages;
     cluster.run_for(secs(10));
     let messages = cluster.history.messages - before;
-    // Three replicas ask each of their peers once in 20 ms, one after the other.
+    // Three replicas query their peers in turn, each once every 20 ms.
     assert!(messages < 10_000, "{messages} messages in 10 s");
 }

@@ -1,5 +1,5 @@
-//! Quorums whose voters change while they run (KIP-853): the stories that the protocol is about, Kafka's answers to
-//! what cannot be done, and clusters that grow and shrink under faults from seeds.
+//! Voter changes in a running quorum (KIP-853): scripted cases, Kafka's errors for invalid changes, and
+//! seeded fault runs in which the quorum grows and shrinks.
 
 extern crate std;
 
@@ -36,7 +36,7 @@ fn settled(seed: u64, voters: i32, more: i32) -> (Cluster, i32) {
     (cluster, leader)
 }
 
-/// Asks for a change and waits for the answer.
+/// Requests a change and waits for the response.
 fn change(cluster: &mut Cluster, leader: i32, request: Request) -> (ErrorCode, Option<String>) {
     let before = cluster.answers.len();
     cluster.operate(leader, request);
@@ -61,7 +61,7 @@ fn a_quorum_grows_from_one_to_five_and_back() {
         });
     }
     assert_eq!(ids(&cluster, 11), [1, 2, 3, 4, 5], "a broker knows them as well");
-    // The leader goes, again and again, until one voter is left.
+    // Remove the leader repeatedly until one voter is left.
     for left in (1..=4).rev() {
         cluster.run_until("a leader", secs(10), Cluster::has_converged);
         let leader = cluster.leader().unwrap();
@@ -141,7 +141,7 @@ fn voters_survive_restarts_and_snapshots() {
         cluster.run_for(Nanos::from_millis(200));
     }
     assert!(cluster.history.snapshots_written > 0);
-    // Whoever comes with an empty disk learns the voters from the snapshot.
+    // A node with an empty disk learns the voters from the snapshot.
     cluster.kill(11);
     cluster.replace_disk(11);
     cluster.start(11);
@@ -160,7 +160,7 @@ fn a_voter_on_a_new_disk_does_not_vote_until_it_is_added() {
     cluster.replace_disk(lost);
     cluster.start(lost);
     cluster.run_for(secs(3));
-    // It fetches as an observer: with the third voter gone the leader commits nothing.
+    // The replaced node fetches as an observer, so with the third voter down the leader cannot commit.
     let third = 6 - leader - lost;
     cluster.kill(third);
     let at = cluster.append(leader).unwrap();
@@ -245,7 +245,7 @@ fn what_cannot_be_done_is_refused_in_kafkas_words() {
     for (request, error, text) in cases {
         assert_eq!(change(&mut cluster, leader, request), (error, Some(text)));
     }
-    // One that never fetched is not caught up.
+    // A node that has never fetched is not caught up.
     let request = add(&|_| ());
     cluster.kill(2);
     cluster.replace_disk(2);
@@ -281,7 +281,7 @@ fn one_change_at_a_time_and_none_before_the_leader_has_committed() {
     ];
     assert_eq!(cluster.answers, want);
     cluster.answers.clear();
-    // A change that timed out is still to be committed: no other before it is.
+    // A change that timed out can still commit, and blocks other changes until then.
     (1..=4).filter(|id| *id != leader).for_each(|id| cluster.isolate(id));
     let request = cluster.removing(cluster.key(4));
     cluster.operate(leader, request);
@@ -376,7 +376,7 @@ fn controllers_join_by_themselves_if_they_may() {
     cluster.start_all();
     cluster.run_until("three voters", secs(30), |c| c.running().all(|(_, p)| p.raft.voters().len() == 3));
     cluster.run_until("a leader", secs(10), Cluster::has_converged);
-    // A voter whose disk is new removes what it was, and joins again.
+    // A voter with a new disk removes its old entry and joins again.
     let leader = cluster.leader().unwrap();
     let lost = 1 + leader % 3;
     cluster.kill(lost);
@@ -391,7 +391,7 @@ fn one_of<T: Copy>(cluster: &mut Cluster, choices: &[T]) -> T {
     choices[cluster.chance.next_u32() as usize % choices.len()]
 }
 
-/// A fault, its end, or a change of the voters that somebody asks for.
+/// Injects or heals a random fault, or requests a voter change.
 fn disturb(cluster: &mut Cluster, controllers: i32) {
     let all: Vec<i32> = cluster.hosts.keys().copied().collect();
     let id = one_of(cluster, &all);
@@ -413,7 +413,7 @@ fn disturb(cluster: &mut Cluster, controllers: i32) {
         5 | 6 => cluster.cut.clear(),
         7 => cluster.chaos.lost = one_of(cluster, &[0, 0, 20, 200]),
         _ => {
-            // Whoever believes that it leads is asked: sometimes more than one does.
+            // Send the request to a node that considers itself the leader; sometimes there are several.
             let leaders: Vec<i32> =
                 cluster.running().filter(|(_, p)| p.raft.is_leader()).map(|(id, _)| id).collect();
             for leader in leaders {
@@ -434,7 +434,7 @@ fn disturb(cluster: &mut Cluster, controllers: i32) {
     }
 }
 
-/// Runs a seed. Returns how many changes were made.
+/// Runs one seed and returns the number of completed changes.
 fn run(seed: u64) -> usize {
     let _named = Named(seed);
     let (voters, more) = [(1, 3), (3, 2), (3, 3), (2, 2)][(seed % 4) as usize];
@@ -484,7 +484,7 @@ fn run(seed: u64) -> usize {
     cluster.answers.iter().filter(done).count()
 }
 
-/// More with `RAFT_SEEDS=A..B`, given when the tests are built.
+/// Set `RAFT_SEEDS=A..B` at build time to run more seeds.
 #[test]
 fn safe_while_it_grows_and_shrinks_under_faults() {
     let (from, to) = match option_env!("RAFT_SEEDS").and_then(|range| range.split_once("..")) {

@@ -1,4 +1,5 @@
-//! Requests and answers survive their wire form, in every version that the quorum uses or is asked in.
+//! Round trips of requests and responses through the wire format, in every version that the quorum sends or
+//! accepts.
 
 use alloc::string::ToString;
 use alloc::vec;
@@ -30,7 +31,7 @@ fn writing(voters: &VoterSet) -> Writing<'_> {
     Writing { cluster_id: CLUSTER_ID, voters, local: &[], leader_at: None }
 }
 
-/// What arrives of a request, in the version in which it is sent.
+/// Round-trips a request in the version in which it is sent.
 pub(super) fn request(request: &Request, voters: &VoterSet) -> Request {
     let w = writing(voters);
     let read = match request {
@@ -51,10 +52,10 @@ pub(super) fn request(request: &Request, voters: &VoterSet) -> Request {
         Request::RemoveVoter(it) => Ok(read_remove_voter(&read(&bytes_of(&w.remove_voter(it), 0), 0))),
         Request::UpdateVoter(it) => Ok(read_update_voter(&read(&bytes_of(&w.update_voter(it), 0), 0))),
     };
-    read.expect("a request of this cluster")
+    read.expect("the request has this cluster's id")
 }
 
-/// What arrives of an answer.
+/// Round-trips a response.
 pub(super) fn response(response: &Response, voters: &VoterSet) -> Response {
     let w = writing(voters);
     match response {
@@ -78,7 +79,7 @@ pub(super) fn response(response: &Response, voters: &VoterSet) -> Response {
         Response::UpdateVoter(at) => {
             read_update_voter_response(&read(&bytes_of(&w.update_voter_response(*at), 0), 0))
         }
-        // A text is for people: a replica reads the code.
+        // A replica reads only the error code, not the message.
         Response::AddVoter(error, _) => Response::AddVoter(*error, None),
         Response::RemoveVoter(error, _) => Response::RemoveVoter(*error, None),
         Response::Versions(versions) => {

@@ -1,4 +1,5 @@
-//! The checkpoints of a log directory: high watermarks, recovery points, log starts, and how far logs are cleaned.
+//! Writes a log directory's checkpoints: high watermarks, recovery points, log start offsets and cleaner
+//! offsets.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -8,8 +9,8 @@ use super::Purpose;
 use crate::ctx::Ctx;
 
 impl ReplicaManager {
-    /// Writes the high watermarks of each directory that has logs, changed or not: a directory to which nobody writes is
-    /// seen to have failed by this, as Kafka sees it.
+    /// Writes the high watermarks of each directory that has logs, even if unchanged. As in Kafka, this is
+    /// how the failure of an otherwise idle directory is detected.
     pub(in crate::replica) fn checkpoint_high_watermarks(&mut self, ctx: &mut Ctx<'_>) {
         for dir in 0..self.storage.dirs.len() {
             let Some(log_dir) = &self.storage.dirs[dir].log_dir else { continue };
@@ -18,7 +19,7 @@ impl ReplicaManager {
                 .map(|((topic, partition, _), l)| (&**topic, *partition, l.log.high_watermark()));
             let entries = logs.map(|(_, p)| (&*p.topic, p.index, p.log().high_watermark())).chain(waiting);
             let mut entries = entries.peekable();
-            // What a directory told of logs that it has no more has to go.
+            // Write an empty checkpoint if the old one may still list removed logs.
             if entries.peek().is_none() && !self.storage.dirs[dir].high_watermarks_stale {
                 continue;
             }
@@ -39,7 +40,7 @@ impl ReplicaManager {
         self.register(dir, ticket, Purpose::Other);
     }
 
-    /// Writes the log start offsets of one directory that its segments do not show by themselves.
+    /// Writes those log start offsets of one directory that are above their log's first segment base.
     pub(in crate::replica) fn checkpoint_log_starts(&mut self, ctx: &mut Ctx<'_>, dir: usize) {
         let Some(log_dir) = &self.storage.dirs[dir].log_dir else { return };
         let logs =
@@ -55,7 +56,7 @@ impl ReplicaManager {
         self.register(dir, ticket, Purpose::Other);
     }
 
-    /// Writes how far the logs of one directory were cleaned, if that changed.
+    /// Writes the cleaner offsets of one directory if they changed.
     pub(in crate::replica) fn checkpoint_cleaned(&mut self, ctx: &mut Ctx<'_>, dir: usize) {
         let logs = self.table.iter().filter(|(_, p)| p.dir == dir);
         let logs = logs.filter_map(|(_, p)| Some((p.topic.clone(), p.index, p.log.as_ref()?.cleaned_to()?)));

@@ -1,4 +1,4 @@
-//! Loading the logs that are there when a broker starts: some at once, the others in calls of their own.
+//! Loads existing logs at startup: the first batch immediately, and the rest in later timer calls.
 
 use alloc::string::String;
 use alloc::sync::Arc;
@@ -15,14 +15,14 @@ use crate::event::{Event, TopicPartition};
 use crate::io::Outputs;
 use crate::log::{Compaction, LoadState, Log, LogConfig, LogDir, LogError, PartitionDir, PartitionDirKind};
 
-/// Directories of partitions, by their names.
+/// Names of partition directories in one log directory that have not been loaded yet.
 #[derive(Clone, Debug)]
 pub(in crate::replica) struct Found {
     dir: usize,
     names: Vec<String>,
 }
 
-/// What loading needs: a node that is being opened has no [`Ctx`] yet.
+/// Resources needed for loading. A node that is being opened has no [`Ctx`] yet.
 pub(crate) struct Loader<'a> {
     pub config: &'a NodeConfig,
     pub now: Now,
@@ -76,9 +76,9 @@ impl ReplicaManager {
     fn load_dir(&mut self, at: usize, room: &mut usize, with: &mut Loader<'_>) -> Result<(), LogError> {
         let dir = &self.storage.dirs[at];
         let Some(log_dir) = &dir.log_dir else {
-            // It is offline since before the broker started.
+            // The directory was already offline at startup.
             let dir = dir.path.clone();
-            let why = "it could not be read when the broker started".into();
+            let why = "the directory was unreadable at startup".into();
             with.out.event(|| Event::LogDirOffline { dir, why });
             return Ok(());
         };
@@ -94,7 +94,7 @@ impl ReplicaManager {
         self.load_logs(at, &names, with)
     }
 
-    /// Whether there are logs that have not had their turn.
+    /// Returns true while logs remain to be loaded.
     pub fn is_loading(&self) -> bool {
         !self.storage.unloaded.is_empty()
     }
@@ -114,7 +114,7 @@ impl ReplicaManager {
         self.schedule_loading(with.now.mono);
     }
 
-    /// The directory is offline, with all that was found in it.
+    /// Takes a directory offline, along with all logs found in it.
     fn load_failed(&mut self, at: usize, error: &LogError, out: &mut Outputs) {
         let Dir { path, id, log_dir, load_error, .. } = &mut self.storage.dirs[at];
         *load_error = Some(error.clone());
@@ -126,9 +126,9 @@ impl ReplicaManager {
     }
 
     fn load_logs(&mut self, at: usize, names: &[String], with: &mut Loader<'_>) -> Result<(), LogError> {
-        // A sync that failed may have taken it offline since its names were read.
+        // A failed sync may have taken the directory offline since it was listed.
         let Some(log_dir) = self.storage.dirs[at].log_dir.clone() else { return Ok(()) };
-        let settings = self.storage.stored_settings.clone().expect("settings are kept while logs are loaded");
+        let settings = self.storage.stored_settings.clone().expect("stored settings are kept until loading finishes");
         // The names are sorted, so the partitions of a topic follow each other.
         let mut last: Option<(String, LogConfig)> = None;
         for found in log_dir.partitions(names, with.disk)? {

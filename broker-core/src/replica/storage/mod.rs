@@ -1,7 +1,7 @@
-//! The log directories: loading, creating and deleting logs, checkpoints, failures, and the orderly end.
+//! Log directories: loading, creating and deleting logs, checkpoints, disk failures and clean shutdown.
 //!
-//! Follows Kafka's `LogManager` and the checkpoints of `ReplicaManager`. The clean-shutdown mark of a directory is
-//! written only after everything before it is durable: all logs, then the checkpoints. A broker may have thousands of
+//! Follows Kafka's `LogManager` and the checkpoints of `ReplicaManager`. A directory's clean-shutdown marker
+//! is written only after all its logs and then its checkpoints are durable. A broker may have thousands of
 //! logs, so they are loaded and closed in steps.
 
 mod checkpoint;
@@ -32,19 +32,19 @@ use crate::io::{Output, Outputs};
 use crate::log::{Compaction, LoadState, Log, LogDir, LogError, PartitionDir, Synced};
 use crate::metadata::{MetadataImage, PartitionRegistration, TopicImage, directory};
 
-/// So many logs are loaded or closed in one call: each takes some file operations, and heartbeats and a quorum wait for
-/// nobody.
+/// Maximum number of logs loaded or closed per call. Each takes several file operations, and heartbeats and
+/// the quorum must not be delayed.
 const STEP: usize = 200;
 
-/// How far a log directory is on its way to a clean shutdown.
+/// Progress of a log directory towards a clean shutdown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
     Open,
-    /// Its logs and the high watermark checkpoint are being made durable.
+    /// Waiting for the logs and the high watermark checkpoint to become durable.
     Closing,
     /// Recovery points and log starts are being written.
     Checkpointing,
-    /// The mark is being written.
+    /// The clean-shutdown marker is being written.
     Marking,
     Clean,
 }
@@ -54,20 +54,20 @@ enum Stage {
 pub(super) struct Dir {
     path: String,
     id: Uuid,
-    /// Absent while it is offline.
+    /// `None` while the directory is offline.
     log_dir: Option<LogDir>,
     stage: Stage,
-    /// Durability requests under way.
+    /// Number of pending syncs.
     pending: usize,
-    /// The set of logs in it changed since the high watermark checkpoint was written.
+    /// True if logs were added or removed since the high watermark checkpoint was written.
     high_watermarks_stale: bool,
     /// `cleaner-offset-checkpoint` as last written by this process.
     cleaned: Vec<(Arc<str>, i32, i64)>,
-    /// Why its logs could not be loaded.
+    /// Set if loading the directory's logs failed.
     load_error: Option<LogError>,
 }
 
-/// A log that was found on the disk and that the metadata has not yet spoken of.
+/// A log found on disk that has not yet been matched to a replica in the metadata.
 #[derive(Clone, Debug)]
 struct Loaded {
     log: Log,
@@ -87,53 +87,53 @@ struct FutureLog {
     compaction: Compaction,
 }
 
-/// A log on its way out.
+/// A deleted log whose directory is scheduled for removal.
 #[derive(Clone, Debug)]
 enum Dead {
     Log(Box<Log>),
     Path(String),
 }
 
-/// For what a durability request was made.
+/// The owner of a pending sync.
 #[derive(Clone, Debug)]
 enum Purpose {
     Log(PartitionIx),
-    /// A log that the metadata has not yet spoken of.
+    /// A log that has not yet been matched to a replica in the metadata.
     Loaded(LoadedKey),
     /// A partition's `partition.metadata`.
     Creation(PartitionIx),
     Other,
 }
 
-/// The log directories and what is in motion in them.
+/// The log directories and their pending operations.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Storage {
     dirs: Vec<Dir>,
-    /// What was in the directories at the start and was not looked at yet.
+    /// Partition directories found at startup that have not been loaded yet.
     unloaded: VecDeque<load::Found>,
-    /// What an orderly end has still to close.
+    /// Logs that remain to be closed during shutdown.
     unclosed: VecDeque<shutdown::Unclosed>,
-    /// When the next logs have their turn to be loaded or closed.
+    /// Time of the next loading or closing step.
     pub(super) step_at: Option<Instant>,
-    /// Present while logs are loaded.
+    /// Set while logs are being loaded.
     stored_settings: Option<Arc<StoredSettings>>,
     loaded: BTreeMap<LoadedKey, Loaded>,
     futures: Vec<FutureLog>,
     tickets: BTreeMap<Ticket, (usize, Purpose)>,
     dead: BTreeMap<(Instant, u64), (usize, Dead)>,
     deaths: u64,
-    /// Ids of directories that failed, until the node has taken them.
+    /// Ids of failed directories, not yet taken by the node.
     failed: Vec<Uuid>,
 }
 
 impl Storage {
-    /// When something that was deleted is to be removed.
+    /// Returns the time at which the next deleted log is to be removed.
     #[inline]
     pub(super) fn deadline(&self) -> Option<Instant> {
         self.dead.first_key_value().map(|((at, _), _)| *at)
     }
 
-    /// Whether a log was found on the disk that the metadata has not yet spoken of.
+    /// Returns true if a log of this partition was found on disk and has not yet been matched to a replica.
     pub(super) fn has_loaded(&self, topic: &Arc<str>, partition: i32) -> bool {
         self.loaded.contains_key(&(topic.clone(), partition, 0))
     }
@@ -143,7 +143,7 @@ impl ReplicaManager {
     fn register(&mut self, dir: usize, ticket: Ticket, purpose: Purpose) {
         self.storage.dirs[dir].pending += 1;
         let before = self.storage.tickets.insert(ticket, (dir, purpose));
-        assert!(before.is_none(), "a ticket is given out once");
+        assert!(before.is_none(), "a sync ticket was registered twice");
     }
 
     fn bury(&mut self, dir: usize, due: Instant, dead: Dead) {
@@ -151,20 +151,20 @@ impl ReplicaManager {
         self.storage.dead.insert((due, self.storage.deaths), (dir, dead));
     }
 
-    /// Ids of log directories that failed since the last call: the controller must hear of them.
+    /// Returns the ids of log directories that failed since the last call, for reporting to the controller.
     pub fn take_failed_dirs(&mut self) -> Vec<Uuid> {
         core::mem::take(&mut self.storage.failed)
     }
 
-    /// Whether [`ReplicaManager::take_failed_dirs`] has anything to give.
+    /// Returns true if [`ReplicaManager::take_failed_dirs`] would return any ids.
     pub fn has_failed_dirs(&self) -> bool {
         !self.storage.failed.is_empty()
     }
 
     // --- creating and deleting
 
-    /// This broker's replica of a partition: the one it has, the one on its disk, or a new one. `None` if its log
-    /// directory is offline.
+    /// Returns this broker's replica of a partition, using the log found on disk or creating one if needed.
+    /// Returns `None` if its log directory is offline.
     pub(super) fn replica(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -179,8 +179,9 @@ impl ReplicaManager {
         let (log, dir, new) = match self.storage.loaded.remove(&(topic.name.clone(), index, 0)) {
             Some(found) if found.topic_id == Some(topic.id) => (found.log, found.dir, false),
             other => {
-                // The topic was deleted and made anew while this broker was away. A log without a topic id may be of
-                // such a topic too, so it is a stray as in Kafka (`BrokerMetadataPublisher.initializeManagers`).
+                // The topic was deleted and recreated while this broker was down. A log without a topic id
+                // may belong to such a topic too, so it is a stray, as in Kafka
+                // (`BrokerMetadataPublisher.initializeManagers`).
                 if let Some(old) = other {
                     self.put_aside(ctx, &topic.name, index, old);
                 }
@@ -201,7 +202,7 @@ impl ReplicaManager {
         Some(ix)
     }
 
-    /// The directory that the registration names, or the one with the fewest logs.
+    /// Returns the directory assigned in the registration, or else the one with the fewest logs.
     fn dir_for(&self, registration: &PartitionRegistration) -> Option<usize> {
         let assigned = registration.directory_of(self.node_id).unwrap_or(directory::UNASSIGNED);
         let online = || self.storage.dirs.iter().enumerate().filter(|(_, d)| d.log_dir.is_some());
@@ -212,7 +213,7 @@ impl ReplicaManager {
         }
         let any_offline = self.storage.dirs.iter().any(|d| d.log_dir.is_none());
         if any_offline && assigned != directory::UNASSIGNED {
-            // It may lie in the directory that is offline.
+            // The replica may be in the offline directory.
             return None;
         }
         let mut logs = alloc::vec![0; self.storage.dirs.len()];
@@ -244,7 +245,7 @@ impl ReplicaManager {
         }
     }
 
-    /// Forgets what is registered for a replica that was taken out of the table.
+    /// Unregisters the timer, syncs and cleaner pass of a replica that was removed from the table.
     pub(super) fn forget_log(&mut self, now: Instant, ix: PartitionIx, partition: &Partition) {
         if let Some(due) = partition.log_timer {
             self.log_timers.remove(&(due, ix));
@@ -277,7 +278,7 @@ impl ReplicaManager {
         self.bury(dir, ctx.now.mono.plus_millis(delay), Dead::Log(Box::new(log)));
     }
 
-    /// Removes what was deleted long enough ago.
+    /// Removes deleted logs whose delay has elapsed.
     pub(super) fn remove_dead(&mut self, ctx: &mut Ctx<'_>) {
         while let Some(entry) = self.storage.dead.first_entry()
             && entry.key().0 <= ctx.now.mono
@@ -301,16 +302,16 @@ impl ReplicaManager {
 
     // --- durability
 
-    /// A log did something: its durability requests and its timer are registered.
+    /// Registers a log's new syncs and its deadline. Must be called after every change to a log.
     #[inline]
     pub(super) fn after_log_change(&mut self, ix: PartitionIx) {
         let partition = self.table.get_mut(ix);
         let Some(log) = &mut partition.log else { return };
         let end = log.log_end_offset();
-        // What an unclean start found is not flushed by anybody, and counts, as in Kafka.
+        // As in Kafka, data recovered after an unclean shutdown triggers no flush and raises no barrier.
         if end - log.recovery_point() >= log.config().flush_messages && log.flush_covers(end) {
-            // The append has begun a flush. Kafka does both under one lock: what was appended counts for nothing before
-            // it is durable.
+            // The append started a flush. Kafka does both under one lock, so the records do not count until
+            // they are durable.
             partition.flush_barrier = Some(end);
         }
         if log.deadline() != partition.log_timer || log.has_tickets() {
@@ -318,7 +319,7 @@ impl ReplicaManager {
         }
     }
 
-    /// A log has another deadline, or waits for the disk.
+    /// Updates a log's registered deadline and registers its new syncs.
     #[inline(never)]
     fn follow_log(&mut self, ix: PartitionIx) {
         let partition = self.table.get_mut(ix);
@@ -336,7 +337,7 @@ impl ReplicaManager {
         }
     }
 
-    /// A durability request came back. Whether it was one of the replica manager's.
+    /// Handles a completed sync. Returns false if the ticket does not belong to the replica manager.
     pub fn synced(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -387,7 +388,7 @@ impl ReplicaManager {
         true
     }
 
-    /// All below `recovery_point` is durable.
+    /// Handles an advance of the recovery point.
     fn flushed(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, ix: PartitionIx, recovery_point: i64) {
         let partition = self.table.get(ix);
         ctx.out.event(|| Event::LogFlushed { partition: partition.name(), up_to: recovery_point });
@@ -417,8 +418,8 @@ impl ReplicaManager {
         self.log_dir_failed(ctx, dir, &alloc::format!("{error}"));
     }
 
-    /// A log directory failed: its replicas are offline until the broker starts again. Without any directory, or
-    /// without that of the metadata log, the broker halts.
+    /// Takes a log directory and its replicas offline until the broker restarts. The broker halts if this was
+    /// its last directory or the one with the metadata log.
     pub(super) fn log_dir_failed(&mut self, ctx: &mut Ctx<'_>, at: usize, why: &str) {
         let dir = &mut self.storage.dirs[at];
         if dir.log_dir.take().is_none() {
@@ -452,14 +453,15 @@ impl ReplicaManager {
         }
     }
 
-    // --- looking
+    // --- inspection
 
-    /// Whether every log directory is offline: a broker has nothing to live for then.
+    /// Returns true if every log directory is offline, in which case the broker cannot run.
     pub fn is_offline(&self) -> bool {
         self.storage.dirs.iter().all(|d| d.log_dir.is_none())
     }
 
-    /// Why the broker cannot go on, if a directory whose logs could not be loaded is the last one or has the metadata log.
+    /// Returns a fatal error if loading failed in the last online directory or in the one with the metadata
+    /// log.
     pub(crate) fn fatal_load_error(&self, metadata_dir: &str) -> Option<String> {
         let mut failed = self.storage.dirs.iter().filter_map(|d| Some((&d.path, d.load_error.as_ref()?)));
         if self.is_offline() {
@@ -475,7 +477,7 @@ impl ReplicaManager {
         self.storage.dirs.iter().any(|d| d.log_dir.is_none())
     }
 
-    /// For DescribeLogDirs: path, whether it is online, and the position by which replicas name it.
+    /// Returns the index, path and online status of each directory, for DescribeLogDirs.
     pub(super) fn log_dirs(&self) -> impl Iterator<Item = (usize, &str, bool)> {
         self.storage.dirs.iter().enumerate().map(|(at, d)| (at, &*d.path, d.log_dir.is_some()))
     }

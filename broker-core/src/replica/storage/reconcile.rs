@@ -1,7 +1,7 @@
-//! Deciding by the metadata which of the logs on the disk are used: strays, duplicates and future logs.
+//! Reconciles the logs on disk with the metadata: strays, duplicates and future logs.
 //!
-//! Follows Kafka's `LogManager.loadLog` and `LogManager.recoverAbandonedFutureLogs`. A log that is not used is renamed to
-//! `-stray` and kept; only one that a future log replaces is deleted.
+//! Follows Kafka's `LogManager.loadLog` and `LogManager.recoverAbandonedFutureLogs`. An unused log is renamed
+//! to `-stray` and kept. Only a log that is replaced by a future log is deleted.
 
 use alloc::format;
 use alloc::string::String;
@@ -16,7 +16,7 @@ use crate::event::Event;
 use crate::log::{Log, LogError, stray_name};
 use crate::metadata::{MetadataImage, directory};
 
-const NOT_ASSIGNED: &str = "is not of this broker";
+const NOT_ASSIGNED: &str = "is not assigned to this broker";
 
 impl ReplicaManager {
     /// Leaves at most one log for each partition. Call it once all logs are loaded and `image` has caught up, before the
@@ -31,14 +31,15 @@ impl ReplicaManager {
         Ok(())
     }
 
-    /// The metadata is complete as of now: logs that it does not give to this broker are put aside.
+    /// Renames all logs that the metadata does not assign to this broker to `-stray`. Call this once the
+    /// metadata has caught up.
     pub fn metadata_caught_up(&mut self, ctx: &mut Ctx<'_>) {
         while let Some(((topic, partition, _), loaded)) = self.storage.loaded.pop_first() {
             self.put_aside(ctx, &topic, partition, loaded);
         }
     }
 
-    /// The directory id that the metadata has for this broker's replica, if it has a replica of the topic with this id.
+    /// Returns the directory id assigned to this broker's replica, if the metadata has one for this topic id.
     fn assigned_directory(
         &self,
         image: &MetadataImage,
@@ -54,8 +55,8 @@ impl ReplicaManager {
         assigned.is_some_and(|id| !directory::is_reserved(id) && id == self.storage.dirs[dir].id)
     }
 
-    /// Keeps one of several logs of a partition. Kafka refuses to start with two logs of the same topic id; here that
-    /// happens only if the metadata does not say which of them was in use.
+    /// Keeps one of several logs of a partition. Kafka refuses to start with two logs of the same topic id;
+    /// here that happens only if the metadata does not identify the one in use.
     fn choose_copy(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -84,12 +85,12 @@ impl ReplicaManager {
         };
         let duplicate = chosen.map(|copy| {
             let used = &self.storage.loaded[&(topic.clone(), partition, copy)].log;
-            format!("is a duplicate of {}, which the controller knows,", used.dir())
+            format!("is a duplicate of the assigned log {}", used.dir())
         });
         let unused: Vec<_> = (copies.filter(|(key, _)| Some(key.2) != chosen))
             .map(|(key, copy)| (key.clone(), duplicate.as_deref().filter(|_| assigned(copy).is_some())))
             .collect();
-        // A rename that fails takes a directory offline, and its logs out of `loaded`.
+        // A failed rename takes the directory offline and removes its logs from `unclaimed`.
         for (key, why) in unused {
             if let Some(copy) = self.storage.loaded.remove(&key) {
                 copy.log.close_files(ctx.disk);
@@ -105,7 +106,7 @@ impl ReplicaManager {
         if let Some(used) =
             chosen.and_then(|copy| self.storage.loaded.remove(&(topic.clone(), partition, copy)))
         {
-            // The partition's latest event may be that of another copy.
+            // The partition's latest `LogOpened` event may describe another copy.
             tell_opened(ctx.out, topic, used.topic_id, partition, &used.log);
             self.storage.loaded.insert((topic.clone(), partition, 0), used);
         }
@@ -121,8 +122,8 @@ impl ReplicaManager {
         if let Some(other) = self.storage.loaded.get(&key)
             && self.assigned_directory(image, &topic, other.topic_id, partition).is_none()
         {
-            // It may have the name that the future log is about to get.
-            let other = self.storage.loaded.remove(&key).expect("it was just found");
+            // Its directory may have the name that the future log is about to get.
+            let other = self.storage.loaded.remove(&key).expect("the log was looked up above");
             self.put_aside(ctx, &topic, partition, other);
         }
         if self.storage.dirs[*dir].log_dir.is_none() {
@@ -131,13 +132,13 @@ impl ReplicaManager {
         let assigned = self.assigned_directory(image, &topic, found.topic_id, partition);
         let has_moved = self.storage.loaded.get(&key).is_some_and(|current| current.dir == *dir);
         if has_moved || !self.is_directory(*dir, assigned) {
-            let why = "is left from a move between log directories, which is not resumed,";
+            let why = "is left over from a move between log directories that cannot be resumed";
             return self.rename_to_stray(ctx, *dir, &found.path, (&topic, partition), why);
         }
         let log = match self.promote(ctx, image, &topic, future) {
             Ok(log) => log,
             Err(error) => {
-                // The replica is offline with its assigned directory. The source stays on the disk as it is.
+                // The replica goes offline with its assigned directory. The source is left unchanged on disk.
                 if let Some(source) = self.storage.loaded.remove(&key) {
                     source.log.close_files(ctx.disk);
                 }
@@ -158,7 +159,7 @@ impl ReplicaManager {
         }
     }
 
-    /// Gives a future log the name of the current one, and recovers it.
+    /// Renames a future log to the name of the current one, and recovers it.
     fn promote(
         &mut self,
         ctx: &mut Ctx<'_>,

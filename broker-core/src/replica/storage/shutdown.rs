@@ -1,27 +1,29 @@
-//! The orderly end of the log directories: all logs, then the checkpoints, then the marks of a clean shutdown.
+//! Clean shutdown of the log directories: close all logs, write the checkpoints, then write the
+//! clean-shutdown markers.
 
 use super::super::ReplicaManager;
 use super::super::partition::PartitionIx;
 use super::{LoadedKey, Purpose, STEP, Stage};
 use crate::ctx::Ctx;
 
-/// A log that an orderly end has to close.
+/// A log that remains to be closed during shutdown.
 #[derive(Clone, Debug)]
 pub(in crate::replica) enum Unclosed {
     Replica(PartitionIx),
-    /// The metadata has not spoken of it yet.
+    /// A log that has not yet been matched to a replica in the metadata.
     Loaded(LoadedKey),
 }
 
 impl ReplicaManager {
-    /// Begins the orderly end: fetchers stop, logs are flushed, checkpoints and at last the marks of a clean shutdown
-    /// are written, each when what comes before it is durable. [`ReplicaManager::is_shut_down`] says when it is over.
+    /// Starts a clean shutdown: stops the fetchers, flushes the logs, and writes the checkpoints and finally
+    /// the clean-shutdown markers. Each step waits until the previous one is durable.
+    /// [`ReplicaManager::is_shut_down`] reports completion.
     pub fn shutdown(&mut self, ctx: &mut Ctx<'_>) {
         if core::mem::replace(&mut self.stopping, true) {
             return;
         }
         self.stop_fetchers(ctx);
-        // The mark speaks for all logs, so those that were not loaded yet are loaded before.
+        // The marker covers all logs, so finish loading them first.
         if !self.is_loading() {
             self.begin_closing(ctx);
         }
@@ -41,8 +43,8 @@ impl ReplicaManager {
 
     fn begin_closing(&mut self, ctx: &mut Ctx<'_>) {
         self.checkpoint_high_watermarks(ctx);
-        // Logs of which the metadata has not spoken yet are closed as well: the mark of a clean shutdown speaks for them,
-        // too, and what recovery made of them is not durable by itself.
+        // Close unclaimed logs too. The marker also covers them, and the changes made by their recovery are
+        // not yet durable.
         let loaded = self.storage.loaded.keys().cloned().map(Unclosed::Loaded);
         self.storage.unclosed =
             self.table.iter().map(|(ix, _)| Unclosed::Replica(ix)).chain(loaded).collect();

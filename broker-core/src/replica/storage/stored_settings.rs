@@ -1,7 +1,8 @@
-//! The settings of topics with which logs are recovered.
+//! Topic settings used for log recovery.
 //!
-//! Kafka loads its logs after it has caught up with the metadata (`LogManager.loadLog`). Here loading begins at once, so
-//! the settings come from the node's own copy of the metadata log: those that were in force when the logs were written.
+//! Kafka loads its logs after it has caught up with the metadata (`LogManager.loadLog`). Here loading starts
+//! immediately, so the settings come from the node's own copy of the metadata log. These are the settings
+//! that were in effect when the logs were written.
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
@@ -14,14 +15,14 @@ use crate::log::{LogConfig, PartitionDir};
 use crate::metadata::{ImageDelta, MetadataImage, ResourceType};
 use crate::raft::Raft;
 
-/// Topics and dynamic configurations, as the local metadata log has them.
+/// Topics and dynamic configs from the local metadata log.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct StoredSettings {
-    /// Without brokers and partitions.
+    /// Contains no brokers or partitions.
     image: MetadataImage,
-    /// Topics whose `cleanup.policy` had `compact` at some time.
+    /// Topics whose `cleanup.policy` has ever included `compact`.
     compacted: BTreeSet<Uuid>,
-    /// Whether a dynamic `log.cleanup.policy` had `compact` at some time.
+    /// True if a dynamic `log.cleanup.policy` has ever included `compact`.
     compacted_by_default: bool,
 }
 
@@ -63,18 +64,18 @@ impl StoredSettings {
         }
     }
 
-    /// The settings of a topic's logs; the broker's if the topic is unknown.
+    /// Returns a topic's log config, or the broker's defaults if the topic is unknown.
     pub(super) fn log_config(&self, config: &NodeConfig, topic: &str) -> LogConfig {
         config.log_config(Dynamic::of_topic(&self.image.configs, config.node_id, topic))
     }
 
-    /// The broker's own settings for logs.
+    /// Returns the broker's default log config.
     pub(super) fn default_log_config(&self, config: &NodeConfig) -> LogConfig {
         config.log_config(Dynamic::of_broker(&self.image.configs, config.node_id))
     }
 
-    /// Whether a log may have been compacted, whatever its topic's `cleanup.policy` is now. That is so for every log of
-    /// an unknown topic.
+    /// Returns true if a log may have been compacted, regardless of its topic's current `cleanup.policy`.
+    /// Always true for an unknown topic.
     pub(super) fn may_be_compacted(&self, log: &PartitionDir) -> bool {
         let known = self.image.topics.id_of(&log.topic).filter(|id| log.topic_id == Some(*id));
         self.compacted_by_default || known.is_none_or(|id| self.compacted.contains(&id))

@@ -1,4 +1,4 @@
-//! What happens to logs as time passes: retention, `flush.ms`, silent producers, files to remove.
+//! Periodic log maintenance: retention, `flush.ms`, producer expiration and file deletion.
 
 use alloc::sync::Arc;
 
@@ -10,10 +10,10 @@ use crate::event::Event;
 use crate::metadata::MetadataImage;
 
 impl ReplicaManager {
-    /// Deletes old segments by size, age and log start; what happens every `log.retention.check.interval.ms`.
+    /// Deletes old segments by size, age and log start offset. Runs every `log.retention.check.interval.ms`.
     pub(in crate::replica) fn retain(&mut self, ctx: &mut Ctx<'_>) {
         for ix in self.table.all() {
-            // Compacted logs are the cleaner's.
+            // The cleaner applies retention to compacted logs.
             if self.table.get(ix).log.as_ref().is_some_and(|log| !log.config().compact) {
                 self.retain_log(ctx, ix);
             }
@@ -52,7 +52,7 @@ impl ReplicaManager {
         self.after_log_change(ix);
     }
 
-    /// Flushes the logs that `flush.ms` asks to flush; what happens every `log.flush.scheduler.interval.ms`.
+    /// Flushes the logs whose `flush.ms` has elapsed. Runs every `log.flush.scheduler.interval.ms`.
     pub(in crate::replica) fn flush_by_time(&mut self, ctx: &mut Ctx<'_>) {
         for ix in self.table.all() {
             let Some(log) = &mut self.table.get_mut(ix).log else { continue };
@@ -63,7 +63,7 @@ impl ReplicaManager {
         }
     }
 
-    /// Forgets producers that were silent for too long; what happens every `producer.id.expiration.check.interval.ms`.
+    /// Removes the state of idle producers. Runs every `producer.id.expiration.check.interval.ms`.
     pub(in crate::replica) fn expire_producers(&mut self, ctx: &Ctx<'_>, image: &MetadataImage) {
         let dynamic = Dynamic::of_broker(&image.configs, self.node_id);
         let expiration_ms = ctx.config.node_number(dynamic, "producer.id.expiration.ms");
@@ -74,7 +74,7 @@ impl ReplicaManager {
         }
     }
 
-    /// Logs' own timers: files to remove.
+    /// Runs the logs' timers that are due, which remove deleted files.
     pub(in crate::replica) fn log_timers_due(&mut self, ctx: &mut Ctx<'_>) {
         while let Some(&(due, ix)) = self.log_timers.first()
             && due <= ctx.now.mono

@@ -1,4 +1,4 @@
-//! What clients see: Produce, Fetch with and without sessions, ListOffsets, epochs, DeleteRecords.
+//! Client requests: Produce, Fetch with and without sessions, ListOffsets, leader epochs and DeleteRecords.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -52,7 +52,7 @@ fn fetch(session: (i32, i32), offsets: &[(i32, i64)]) -> FetchRequest<'static> {
     }
 }
 
-/// Session id and error, and of each partition listed: number, error, high watermark, bytes.
+/// Session id, top-level error, and for each partition its number, error, high watermark and bytes.
 type Fetched = (i32, ErrorCode, Vec<(i32, ErrorCode, i64, usize)>);
 
 fn fetched(c: &Cluster, asked: Asked) -> Option<Fetched> {
@@ -74,21 +74,21 @@ fn a_session_tells_only_what_is_new() {
     c.run_ms(20);
     c.produce_all(1, &["a"]);
     let conn = c.connect(1);
-    // A full request names everything and is told everything.
+    // A full request lists all partitions, and so does its response.
     let asked = c.ask_on(conn, 17, &fetch((0, 0), &[(0, 0), (1, 0)]));
     c.run_ms(10);
     let (session, error, parts) = fetched(&c, asked).unwrap();
     assert_eq!(error, ErrorCode::NONE);
     assert_ne!(session, 0);
     assert!(matches!(parts[..], [(0, ErrorCode::NONE, 1, 1..), (1, ErrorCode::NONE, 0, 0)]), "{parts:?}");
-    // The position moved on; nothing is new until something is produced.
+    // The fetch offset advanced, so there is nothing to report until the next produce.
     let asked = c.ask_on(conn, 17, &fetch((session, 1), &[(0, 1)]));
     c.run_ms(400);
     assert_eq!(fetched(&c, asked), None, "it waits");
     c.run_ms(200);
     assert_eq!(fetched(&c, asked).unwrap(), (session, ErrorCode::NONE, vec![]));
     assert_eq!(c.took_ms(asked), 502);
-    // A request that names nothing asks for everything in the session.
+    // An empty incremental request fetches all partitions in the session.
     let asked = c.ask_on(conn, 17, &fetch((session, 2), &[]));
     c.run_ms(100);
     let other = produce_request(-1, 1_000, 1, batch(&["b"]));
@@ -96,11 +96,11 @@ fn a_session_tells_only_what_is_new() {
     c.run_ms(10);
     let (_, _, parts) = fetched(&c, asked).unwrap();
     assert!(matches!(parts[..], [(1, ErrorCode::NONE, 1, 1..)]), "{parts:?}");
-    // The peer did not take it in: it is told again.
+    // The client did not advance its offset, so the records are sent again.
     let asked = c.ask_on(conn, 17, &fetch((session, 3), &[]));
     c.run_ms(10);
     assert!(matches!(fetched(&c, asked).unwrap().2[..], [(1, ErrorCode::NONE, 1, 1..)]));
-    // The wrong epoch, and a session that is not there.
+    // A wrong epoch, then an unknown session id.
     let asked = c.ask_on(conn, 17, &fetch((session, 3), &[]));
     c.run_ms(10);
     assert_eq!(fetched(&c, asked).unwrap().1, ErrorCode::INVALID_FETCH_SESSION_EPOCH);
@@ -108,7 +108,7 @@ fn a_session_tells_only_what_is_new() {
     c.run_ms(10);
     assert_eq!(fetched(&c, asked).unwrap().1, ErrorCode::FETCH_SESSION_ID_NOT_FOUND);
     assert_eq!(c.broker(1).manager.fetch_sessions(), 1);
-    // The end of the session.
+    // Close the session.
     let asked = c.ask_on(conn, 17, &fetch((session, -1), &[(0, 0)]));
     c.run_ms(10);
     assert_eq!(fetched(&c, asked).unwrap().0, 0);
@@ -153,7 +153,7 @@ fn at_least_one_batch_comes_whatever_the_limits() {
     let asked = c.ask(1, 17, &request);
     c.run_ms(10);
     assert_eq!(fetched(&c, asked).unwrap().2, [(0, ErrorCode::NONE, 2, size), (1, ErrorCode::NONE, 2, 0)]);
-    // In a session, a partition that gave data is served after the others.
+    // In a session, a partition that returned data is served after the others.
     let conn = c.connect(1);
     request.session_epoch = 0;
     let asked = c.ask_on(conn, 17, &request);
@@ -182,17 +182,17 @@ fn consumers_see_what_is_committed() {
     let asked = c.ask(1, 17, &fetch((0, -1), &[(0, 0)]));
     c.run_ms(10);
     assert_eq!(fetched(&c, asked).unwrap().2, [(0, ErrorCode::NONE, 1, size)]);
-    // Between high watermark and log end there is nothing, and no error; beyond it there is one.
+    // A fetch between the high watermark and the log end is empty. Past the log end it is an error.
     let inside = c.ask(1, 17, &FetchRequest { max_wait_ms: 0, ..fetch((0, -1), &[(0, 2)]) });
     let beyond = c.ask(1, 17, &fetch((0, -1), &[(0, 3)]));
     c.run_ms(10);
     assert_eq!(fetched(&c, inside).unwrap().2, [(0, ErrorCode::NONE, 1, 0)]);
     assert_eq!(fetched(&c, beyond).unwrap().2, [(0, ErrorCode::OFFSET_OUT_OF_RANGE, -1, 0)]);
-    // A follower serves up to its own high watermark (KIP-392); an old version is sent to the leader.
+    // A follower serves up to its own high watermark (KIP-392). Older versions are redirected to the leader.
     let follower = c.ask(2, 17, &FetchRequest { max_wait_ms: 0, ..fetch((0, -1), &[(0, 0)]) });
     c.run_ms(10);
     assert_eq!(fetched(&c, follower).unwrap().2[0].1, ErrorCode::NONE);
-    // Commits wake a consumer that waits.
+    // A commit completes a delayed consumer fetch.
     let asked = c.ask(1, 17, &FetchRequest { max_wait_ms: 60_000, ..fetch((0, -1), &[(0, 1)]) });
     c.run_ms(100);
     assert_eq!(fetched(&c, asked), None);
@@ -220,7 +220,7 @@ fn epochs_fence_both_sides() {
         c.run_ms(10);
         assert_eq!(fetched(&c, asked).unwrap().2[0].1, expected, "epoch {epoch}");
     }
-    // The refusal names the leader (KIP-951).
+    // The error response identifies the leader (KIP-951).
     let mut request = fetch((0, -1), &[(0, 0)]);
     request.topics[0].partitions[0].current_leader_epoch = 0;
     let asked = c.ask(2, 17, &request);
@@ -452,7 +452,7 @@ fn delete_records_waits_for_the_followers() {
     assert_eq!(deleted(&c, beyond), Some((ErrorCode::OFFSET_OUT_OF_RANGE, -1)));
     assert_eq!(deleted(&c, negative), Some((ErrorCode::OFFSET_OUT_OF_RANGE, -1)));
     assert_eq!(deleted(&c, elsewhere), Some((ErrorCode::NOT_LEADER_OR_FOLLOWER, -1)));
-    // A dead follower is waited for until the time is up, a fenced one is not.
+    // The request waits for a dead follower until it times out, but not for a fenced one.
     c.kill(2);
     let asked = c.ask(1, 2, &delete_records(0, -1));
     c.run_ms(100);
@@ -487,7 +487,7 @@ fn a_consumer_is_sent_to_the_in_sync_replica_of_its_rack() {
         assert_eq!(preferred(&mut c, "a", 1), -1, "the leader itself");
         assert_eq!(preferred(&mut c, "d", 1), -1, "nobody is there");
         assert_eq!(preferred(&mut c, "", 1), -1, "it did not say where it is");
-        // A follower gives what it knows to be committed.
+        // A follower returns the records that it knows to be committed.
         let asked = c.ask(2, 17, &FetchRequest { max_wait_ms: 0, ..fetch((0, -1), &[(0, 1)]) });
         c.run_ms(20);
         let (_, _, partitions) = fetched(&c, asked).unwrap();

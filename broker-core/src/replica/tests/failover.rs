@@ -1,4 +1,4 @@
-//! Replication and failover: what is kept, what is cut, who is in sync.
+//! Replication and failover: durability of acknowledged records, truncation and ISR membership.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -23,7 +23,8 @@ fn replicas_hold_what_was_acknowledged() {
     for id in 1..=3 {
         assert_eq!(c.log(id), strings(&["0:a@0", "1:b@0"]));
     }
-    // The answer to a fetch carries the high watermark from before it: followers learn of it one fetch later.
+    // A fetch response carries the high watermark from before that fetch, so followers see it one fetch
+    // later.
     assert_eq!((c.high_watermark(1), c.high_watermark(2)), (2, 0));
     c.run_ms(600);
     assert_eq!((c.high_watermark(2), c.high_watermark(3)), (2, 2));
@@ -49,14 +50,14 @@ fn many_batches_in_both_directions_of_time() {
     assert!(c.proposals.is_empty(), "nobody left the ISR");
 }
 
-/// KIP-101, scenario 1 (anomaly A1): a follower that restarts behind the high watermark must not cut what was
-/// acknowledged, although its own high watermark does not yet cover it.
+/// KIP-101, scenario 1 (anomaly A1): a restarted follower must not truncate acknowledged records, even though
+/// its own high watermark does not cover them yet.
 #[test]
 fn kip_101_a1_a_restarted_follower_keeps_what_was_acknowledged() {
     let mut c = Cluster::new(2);
     c.create_topic(&[1, 2], 1);
     c.produce_all(1, &["m1"]);
-    // (1) m2 is on both and acknowledged; that the high watermark is 2 has not reached broker 2.
+    // (1) m2 is on both brokers and acknowledged, but broker 2 has not yet seen high watermark 2.
     let asked = c.produce(1, -1, &["m2"]);
     while c.produced(asked).is_none() {
         c.run_ms(1);
@@ -79,8 +80,8 @@ fn kip_101_a1_a_restarted_follower_keeps_what_was_acknowledged() {
     assert!(cuts.is_empty());
 }
 
-/// KIP-101, scenario 2 (anomaly A2): both lose power, the one that lost more leads first; the other one's surplus is
-/// cut, although it lies below its high watermark, and the logs do not diverge.
+/// KIP-101, scenario 2 (anomaly A2): both brokers lose power, and the one that lost more becomes leader. The
+/// other truncates its extra records, although they are below its high watermark, so the logs do not diverge.
 #[test]
 fn kip_101_a2_logs_do_not_diverge_after_a_power_loss() {
     let mut c = Cluster::new(2);
@@ -116,8 +117,9 @@ fn kip_101_a2_logs_do_not_diverge_after_a_power_loss() {
     assert_eq!(cuts, [(2, 1)]);
 }
 
-/// KIP-279 (anomaly A3): leadership goes from 1 to 2 and back before 1 has fetched, both having written different
-/// records at the same offsets. Broker 2 asks for the end of an epoch that broker 1 does not know.
+/// KIP-279 (anomaly A3): leadership moves from 1 to 2 and back before 1 has fetched, and both have written
+/// different records at the same offsets. Broker 2 then requests the end of an epoch that broker 1 does not
+/// know.
 #[test]
 fn kip_279_a3_fast_leader_changes_leave_no_mixed_log() {
     let mut c = Cluster::new(2);
@@ -130,7 +132,7 @@ fn kip_279_a3_fast_leader_changes_leave_no_mixed_log() {
     c.run_ms(20);
     c.produce(2, 1, &["b3", "b4"]);
     c.run_ms(20);
-    // Back to 1, which never saw epoch 1, and writes nothing: its epoch is known all the same.
+    // Broker 1, which never saw epoch 1, leads again. It writes nothing, but its new epoch is still recorded.
     c.elect(1, &[1, 2]);
     c.deaf.clear();
     c.heal();
@@ -151,7 +153,7 @@ fn two_leaders_in_turn_write_at_the_same_offsets() {
     c.produce_all(1, &["a0"]);
     c.cut_both(1, 2);
     c.cut_both(1, 3);
-    // The old leader hears nothing and goes on with acks=1.
+    // The old leader gets no metadata and keeps accepting acks=1 writes.
     c.deaf.insert(1);
     let lost = c.produce(1, 1, &["x1", "x2"]);
     c.run_ms(20);
@@ -249,7 +251,7 @@ fn an_idle_partition_keeps_its_isr() {
     c.create_topic(&[1, 2, 3], 2);
     c.produce_all(1, &["a"]);
     c.run_ms(20_000);
-    // After a long silence an append must not find the followers out of date.
+    // An append after a long idle period must not make the followers look out of sync.
     let asked = c.produce(1, -1, &["b"]);
     c.run_ms(20);
     assert_eq!(c.produced(asked), Some((ErrorCode::NONE, 1)));
@@ -303,7 +305,8 @@ fn the_isr_shrinks_below_the_minimum_after_the_append() {
     c.cut_both(1, 3);
     let asked = c.produce_within(1, -1, 5_000, &["b"]);
     c.run_ms(6_000);
-    // The high watermark does not move below the minimum: the request times out, and what it wrote stays.
+    // The high watermark does not advance below the minimum ISR. The request times out, but its records stay
+    // in the log.
     assert_eq!(c.produced(asked), Some((ErrorCode::REQUEST_TIMED_OUT, 1)));
     assert_eq!(c.end(1), 2);
 }
@@ -382,7 +385,7 @@ fn a_refused_proposal_falls_back_to_the_committed_isr() {
     let refused = c.proposals.len();
     assert!(refused >= 2, "each fetch proposes anew: {refused}");
     assert_eq!(c.leader_isr(1), [1]);
-    // With a proposal that may have been applied the leader waits for the metadata instead.
+    // If the proposal may have been applied, the leader waits for the metadata instead.
     c.controller = Controller::Refuses(ErrorCode::INVALID_UPDATE_VERSION);
     c.run_ms(3_000);
     let waiting = c.proposals.len();
@@ -402,7 +405,7 @@ fn a_fenced_follower_is_not_proposed() {
     c.set_isr(&[1]);
     c.run_ms(3_000);
     assert!(c.proposals.is_empty());
-    // It does not hold the high watermark back either.
+    // A fenced follower does not hold back the high watermark either.
     c.cut_both(1, 2);
     let asked = c.produce(1, -1, &["a"]);
     c.run_ms(20);
@@ -411,7 +414,7 @@ fn a_fenced_follower_is_not_proposed() {
     c.unfence(2);
     c.run_ms(32_000);
     assert_eq!(c.leader_isr(1), [1, 2]);
-    // The proposal names the incarnations that fetched (KIP-903).
+    // The proposal carries the broker epochs of the fetches (KIP-903).
     let (_, _, isr) = c.proposals.last().unwrap();
     assert_eq!(isr.as_slice(), [(1, 0), (2, 1)]);
 }
@@ -453,7 +456,8 @@ fn the_same_seed_gives_the_same_run() {
     assert_eq!(run(), run());
 }
 
-/// Cut off from the controller and from its followers, a leader goes on believing that it leads (anomaly A13).
+/// A leader that is partitioned from the controller and its followers still considers itself the leader
+/// (anomaly A13).
 #[test]
 fn a_zombie_leader_acknowledges_nothing_with_acks_all() {
     let mut c = Cluster::configured(3, &[("replica.lag.time.max.ms", "3000")]);

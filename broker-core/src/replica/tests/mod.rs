@@ -1,4 +1,5 @@
-//! Tests of the data plane: the rules by tables, sessions by themselves, and replica managers in a small cluster.
+//! Tests of the data plane: table-driven ISR rules, the session cache in isolation, and replica managers in a
+//! small cluster.
 
 mod clients;
 mod cluster;

@@ -1,4 +1,4 @@
-//! The rules of the ISR and the high watermark, by tables.
+//! Table-driven tests of the ISR and high watermark rules.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -53,23 +53,24 @@ fn brokers() -> Brokers {
 
 #[test]
 fn high_watermark() {
-    // Leader 1, log end 10, now 100 s, lag 30 s: followers, ISR, min.insync.replicas → how far.
+    // Leader 1, log end 10, now 100 s, lag 30 s: followers, ISR, min.insync.replicas → high watermark.
     let table: &[(&str, &str, i32, Option<i64>)] = &[
         ("2 10 100, 3 10 100", "1,2,3", 1, Some(10)),
         ("2 4 100, 3 7 100", "1,2,3", 1, Some(4)),
         // Only the ISR counts …
         ("2 4 -, 3 7 100", "1,3", 1, Some(7)),
-        // … and who was caught up a moment ago and may return.
+        // … plus recently caught-up followers that may rejoin.
         ("2 4 80, 3 7 100", "1,3", 1, Some(4)),
         ("2 4 69, 3 7 100", "1,3", 1, Some(7)),
         ("8 4 80, 3 7 100", "1,3", 1, Some(7)),
         ("9 4 80, 3 7 100", "1,3", 1, Some(7)),
-        // The maximal ISR: who joins counts at once, who leaves until it has left.
+        // The maximal ISR: a joining follower counts immediately, and a leaving one until the shrink is
+        // committed.
         ("2 4 -, 3 7 100", "1,3+2", 1, Some(4)),
         ("2 4 -, 3 7 100", "1,2,3-2", 1, Some(4)),
-        // Unknown positions hold everything.
+        // An unknown position blocks the high watermark.
         ("2 -1 100, 3 7 100", "1,2,3", 1, Some(-1)),
-        // Below the minimum nothing moves; the minimum is at most the number of replicas.
+        // Nothing advances below the minimum ISR, which is capped at the replication factor.
         ("2 10 100, 3 10 100", "1", 2, None),
         ("2 10 100, 3 10 100", "1+2", 2, None),
         ("2 10 100, 3 10 100", "1,2,3-2", 3, Some(10)),
@@ -93,12 +94,12 @@ fn high_watermark() {
 
 #[test]
 fn who_leaves_and_who_may_join() {
-    // Followers, ISR → who is out of sync, who may join (high watermark 5, epoch start 6).
+    // Followers, ISR → out-of-sync followers, followers that may join (high watermark 5, epoch start 6).
     let table: &[(&str, &str, &[i32], &[i32])] = &[
         ("2 10 -, 3 9 100", "1,2,3", &[], &[]),
         ("2 9 70, 3 9 69", "1,2,3", &[3], &[]),
         ("2 9 -, 3 9 -", "1,2,3", &[2, 3], &[]),
-        // Nothing while a change is under way.
+        // No new change while one is pending.
         ("2 9 -, 3 9 -", "1,2,3-2", &[], &[]),
         ("2 6 -, 3 5 -", "1", &[], &[2]),
         ("2 6 -, 8 9 -, 9 9 -", "1", &[], &[2]),
@@ -137,7 +138,8 @@ fn caught_up_while_trailing_by_one_fetch() {
     let mut f = Follower::new(2);
     f.reset(at_s(0), 0, true, false);
     assert_eq!(f.last_caught_up_at, None);
-    // A busy leader: its log has always grown by the time of the next fetch. Fetch n asks for the end at fetch n - 1.
+    // A busy leader's log has always grown by the next fetch. Fetch n starts at the log end as of fetch n -
+    // 1.
     f.fetched(5, 0, at_s(1), 10, 7);
     assert_eq!(f.last_caught_up_at, None, "the first fetch since the reset proves nothing");
     f.fetched(10, 0, at_s(2), 20, 7);
@@ -146,7 +148,7 @@ fn caught_up_while_trailing_by_one_fetch() {
     assert_eq!(f.last_caught_up_at, Some(at_s(1)), "it falls behind");
     f.fetched(30, 0, at_s(4), 30, 7);
     assert_eq!(f.last_caught_up_at, Some(at_s(4)));
-    // Elected again: a member of the ISR keeps its position and gets the full time.
+    // After a re-election, an ISR member keeps its position and gets the full lag time.
     f.reset(at_s(9), 30, false, true);
     assert_eq!((f.log_end_offset, f.last_caught_up_at), (30, Some(at_s(9))));
     f.reset(at_s(10), 30, true, true);

@@ -33,12 +33,13 @@ impl Bench {
         Bench { sets: FetchSets::new(slots_per_shard * SHARDS), rng: Rng::seed_from_u64(1) }
     }
 
-    /// A full request for so many partitions; its session's id, 0 if there was no room. Evicted sets are removed.
+    /// Sends a full request for `partitions` partitions and removes any evicted context. Returns the session
+    /// id, or 0 if the cache had no room.
     fn full(&mut self, at: u64, follower: bool, partitions: i32) -> i32 {
         self.full_in(0, at, follower, partitions)
     }
 
-    /// The same in the shard that is next, as a broker does it.
+    /// Like `full`, but picks the shard round-robin, as a broker does.
     fn full_in_turn(&mut self, at: u64, follower: bool) -> i32 {
         let shard = self.sets.next_shard();
         self.full_in(shard, at, follower, 1)
@@ -103,7 +104,7 @@ fn epochs_of_a_session() {
 
 #[test]
 fn eviction_is_kafkas() {
-    // No room: young consumers are left alone by consumers, and make way for followers.
+    // In a full cache, a new consumer session does not evict a young one, but a follower session does.
     let mut b = Bench::new(2);
     let (first, second) = (b.full(0, false, 3), b.full(1, false, 5));
     assert_eq!(b.full(2, false, 9), 0);
@@ -112,7 +113,7 @@ fn eviction_is_kafkas() {
     let another = b.full(4, true, 1);
     assert!(another != 0 && !b.has(second));
     assert_eq!(b.full(5, true, 9), 0, "young followers stay");
-    // Idle for two minutes: the one that idled longest goes, whoever comes.
+    // After two idle minutes, any new session evicts the least recently used one.
     assert_ne!(b.full(124, false, 1), 0);
     assert!(!b.has(follower) && b.has(another));
 }
@@ -139,7 +140,7 @@ fn a_session_is_evicted_only_within_its_shard() {
 fn an_old_session_goes_for_a_larger_one() {
     let mut b = Bench::new(1);
     let old = b.full(0, false, 3);
-    // It is in use, and older than two minutes.
+    // The session is active and older than two minutes.
     for epoch in 1..=13 {
         assert!(matches!(
             b.sets.begin(at_s(10 * epoch as u64), &request((old, epoch), false)),

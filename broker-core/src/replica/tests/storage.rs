@@ -1,4 +1,5 @@
-//! Files: restarts, checkpoints, the clean-shutdown mark, deletion, stray logs, failures, flushing.
+//! Storage: restarts, checkpoints, the clean-shutdown marker, deletion, stray logs, disk failures and
+//! flushing.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -50,7 +51,7 @@ fn the_high_watermark_is_written_every_five_seconds() {
     assert!(!dir.clean);
 }
 
-/// Nobody writes to the directory: the checkpoint of high watermarks that did not change shows that it has failed.
+/// The failure of an idle directory is detected by the periodic high watermark checkpoint.
 #[test]
 fn a_directory_that_is_quiet_is_seen_to_fail() {
     let mut c = Cluster::configured(2, &[("log.dirs", "data,more")]);
@@ -64,7 +65,7 @@ fn a_directory_that_is_quiet_is_seen_to_fail() {
     assert_eq!((offline, c.broker(1).stopped), (1, false), "the other one has not failed");
 }
 
-/// Thousands of partitions are made at once, and nobody may wait for all of them.
+/// Creating thousands of partitions at once must not block the broker until all logs exist.
 #[test]
 fn no_call_makes_more_than_a_hundred_logs() {
     let mut c = Cluster::new(2);
@@ -84,7 +85,7 @@ fn no_call_makes_more_than_a_hundred_logs() {
             .count()
     };
     assert_eq!((leads(&c, 1), leads(&c, 2)), (126, 125));
-    // The topic goes before they have had their turn.
+    // The topic is deleted before the deferred partitions are created.
     half.publish(MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id: TOPIC_ID }));
     half.catch_up(1);
     half.run_ms(100);
@@ -186,7 +187,7 @@ fn nothing_is_appended_before_the_epoch_is_durable() {
     assert_eq!(c.produced(asked), Some((ErrorCode::NONE, 1)));
 }
 
-/// A follower cuts the epoch that it led without a record, and no record.
+/// A follower removes the empty epoch from its time as leader, without truncating any record.
 #[test]
 fn an_epoch_without_records_is_cut_and_a_clean_shutdown_does_not_wait_for_it() {
     let mut c = Cluster::new(2);
@@ -223,7 +224,7 @@ fn flush_messages_1_acknowledges_only_what_is_durable() {
         c.run_ms(600);
         assert_eq!(c.produced(asked).unwrap().0, ErrorCode::NONE);
     }
-    // A follower's fetch is proof of what it has: it waits for its own disk.
+    // A follower's fetch acknowledges its earlier records, so it waits for its own flush.
     c.disk_mut(2).set_manual(true);
     let asked = c.produce(1, -1, &["c"]);
     c.run_ms(1_000);

@@ -1,4 +1,4 @@
-//! Replication throttles (KIP-73): how long replicas take that are not in sync, and that the others do not wait.
+//! Replication throttles (KIP-73): catch-up time of out-of-sync replicas, and no delay for in-sync ones.
 
 use alloc::format;
 use alloc::string::ToString;
@@ -11,7 +11,7 @@ use super::cluster::{Cluster, TOPIC_ID};
 const LEADER: &str = "leader.replication.throttled";
 const FOLLOWER: &str = "follower.replication.throttled";
 
-/// 500 KB on brokers 1 and 2 in batches of 10 KB. A fetch takes one of them at a time.
+/// Returns a cluster with 500 KB on brokers 1 and 2, in batches of 10 KB. Each fetch returns one batch.
 fn with_data() -> Cluster {
     let mut c = Cluster::configured(3, &[("replica.fetch.max.bytes", "16384")]);
     c.create_topic(&[1, 2], 1);
@@ -33,7 +33,7 @@ fn set_rate(c: &mut Cluster, broker: &str, side: &str, rate: Option<u64>) {
     }));
 }
 
-/// As `kafka-reassign-partitions --throttle` does it.
+/// Sets a throttle as `kafka-reassign-partitions --throttle` does.
 fn throttle(c: &mut Cluster, sides: &[&str], rate: u64) {
     for side in sides {
         set_rate(c, "", side, Some(rate));
@@ -55,7 +55,7 @@ fn add_replica(c: &mut Cluster) {
     c.run_ms(10);
 }
 
-/// After how many tenths of a second broker 3 is in sync, within a minute.
+/// Returns the time until broker 3 is in sync, in tenths of a second, or `None` after a minute.
 fn in_sync_after(c: &mut Cluster) -> Option<u64> {
     (0..600).find(|_| {
         c.run_ms(100);
@@ -77,7 +77,7 @@ fn a_throttled_replica_is_copied_at_the_rate() {
         let mut c = with_data();
         throttle(&mut c, sides, rate);
         add_replica(&mut c);
-        let took = in_sync_after(&mut c).expect("in a minute");
+        let took = in_sync_after(&mut c).expect("broker 3 is in sync within a minute");
         assert!((from..=to).contains(&took), "{sides:?} at {rate} B/s: {took} tenths of a second");
         assert_eq!(c.log(3), c.log(1));
     }
@@ -138,7 +138,8 @@ fn a_throttled_fetcher_neither_spins_nor_stalls() {
             c.produce(1, 1, &["more"]);
             c.run_ms(10);
         }
-        // Each append: its request, broker 2's fetch, the answer. Broker 3 asks twice a second at most.
+        // Each append takes three frames: its request, broker 2's fetch and the response. Broker 3 fetches at
+        // most twice per second.
         let of_throttled = (c.frames - before).saturating_sub(appends * 3);
         assert!(of_throttled < 40, "{side}: {of_throttled} frames in five seconds");
         assert_eq!(c.end(3), end, "{side}: it takes nothing");
@@ -183,7 +184,7 @@ fn throttled_replicas_follow_new_leaders_and_restart() {
     assert!(c.leader_isr(2).contains(&3));
 }
 
-/// What replicas in sync copy counts too: a throttled one that joins gets what they leave.
+/// Traffic of in-sync replicas counts too, so a joining replica gets only the remaining bandwidth.
 #[test]
 fn all_that_is_throttled_shares_the_rate() {
     let mut c = with_data();

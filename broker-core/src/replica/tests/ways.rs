@@ -1,5 +1,4 @@
-//! Fetch and Produce in their usual form are taken without a message in between. Nobody can tell: the same happens, and the
-//! same is answered, as if all of them became messages first.
+//! The fast path for Fetch and Produce must produce the same events and responses as the general path.
 
 use alloc::format;
 use alloc::vec;
@@ -15,12 +14,12 @@ use super::cluster::{Cluster, TOPIC_ID, batch};
 use crate::ctx::Rng;
 use crate::event::Event;
 
-/// One of these.
+/// Picks a random element.
 fn one_of<T: Copy>(rng: &mut Rng, all: &[T]) -> T {
     all[rng.next_u32() as usize % all.len()]
 }
 
-/// Partitions, some of them twice, one that is not there, and perhaps none.
+/// Returns random partitions, which may be empty or include duplicates and an unknown one.
 fn partitions(rng: &mut Rng) -> Vec<i32> {
     (0..one_of(rng, &[1, 1, 1, 2, 3, 0])).map(|_| one_of(rng, &[0, 0, 0, 1, 1, 9])).collect()
 }
@@ -65,7 +64,7 @@ fn fetch(rng: &mut Rng) -> FetchRequest<'static> {
     }
 }
 
-/// What the brokers told, and what clients were answered.
+/// The brokers' events, the responses to clients, and the number of frames.
 type Seen = (Vec<(Instant, i32, Event)>, Vec<Option<Rope>>, u64);
 
 fn run(seed: u64, by_message: bool) -> Seen {

@@ -1,4 +1,4 @@
-//! The cluster as a whole: describeCluster, describeFeatures, describeMetadataQuorum, describeLogDirs,
+//! Cluster-wide calls: describeCluster, describeFeatures, describeMetadataQuorum, describeLogDirs,
 //! unregisterBroker.
 
 use alloc::borrow::Cow;
@@ -28,30 +28,29 @@ use crate::error::ClientError;
 use crate::event::TopicPartition;
 use crate::net::CONTROLLERS;
 
-/// The topic of the quorum.
 const METADATA_TOPIC: &str = "__cluster_metadata";
 
 impl Admin {
-    /// The cluster's id and brokers; with `fenced`, also those that are fenced.
+    /// Describes the cluster's id and brokers. Fenced brokers are included if `include_fenced` is set.
     pub fn describe_cluster(&mut self, now: Now, fenced: bool) -> CallId {
         let endpoint_type = if self.net.metadata.is_of_controllers() { CONTROLLERS } else { 1 };
-        // Java's call has this name.
+        // Java's client names this call "listNodes".
         self.begin(now, "listNodes", Route::Any, Box::new(DescribeCluster { fenced, endpoint_type }))
     }
 
-    /// What versions of features, and of APIs, a broker supports, and what is finalized; of any broker unless one is
-    /// named.
+    /// Describes the supported feature and API versions and the finalized feature levels, as seen by `node`,
+    /// or by any broker if it is `None`.
     pub fn describe_features(&mut self, now: Now, node: Option<i32>) -> CallId {
         let route = node.map_or(Route::Any, Route::Node);
         self.begin(now, "describeFeatures", route, Box::new(DescribeFeatures))
     }
 
-    /// The same of a certain broker.
+    /// Like `describe_features`, for one specific broker.
     pub fn api_versions(&mut self, now: Now, node: i32) -> CallId {
         self.begin(now, "apiVersions", Route::Node(node), Box::new(DescribeFeatures))
     }
 
-    /// Changes the finalized levels of features, all or none.
+    /// Changes finalized feature levels atomically.
     pub fn update_features(
         &mut self,
         now: Now,
@@ -62,12 +61,10 @@ impl Admin {
         self.begin(now, "updateFeatures", Route::Controller, op)
     }
 
-    /// The metadata quorum.
     pub fn describe_quorum(&mut self, now: Now) -> CallId {
         self.begin(now, "describeMetadataQuorum", Route::Any, Box::new(DescribeQuorum))
     }
 
-    /// The log directories of brokers.
     pub fn describe_log_dirs(&mut self, now: Now, brokers: &[i32]) -> CallId {
         if brokers.is_empty() {
             return self.begin_done(AdminResult::LogDirs(SortedMap::new()));
@@ -80,7 +77,7 @@ impl Admin {
         self.begin_all(now, brokers.iter().map(request).collect())
     }
 
-    /// Takes a broker that will not come back out of the cluster's metadata.
+    /// Removes a permanently stopped broker from the cluster metadata.
     pub fn unregister_broker(&mut self, now: Now, broker: i32) -> CallId {
         self.begin(now, "unregisterBroker", Route::Any, Box::new(UnregisterBroker { broker }))
     }

@@ -1,4 +1,5 @@
-//! Settings: describeConfigs, incrementalAlterConfigs. Those of a broker are asked of that broker.
+//! Config calls: describeConfigs, incrementalAlterConfigs. Requests for a broker's own configs are sent to
+//! that broker.
 
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
@@ -19,7 +20,7 @@ use super::{
 };
 use crate::error::ClientError;
 
-/// The kinds of resources that live on one broker.
+/// Resource types that are local to one broker.
 const BROKER: i8 = 4;
 const BROKER_LOGGER: i8 = 8;
 
@@ -28,7 +29,7 @@ fn route_of(resource: &ConfigResource) -> Route {
     id.map_or(Route::Any, Route::Node)
 }
 
-/// Resources by whom they are asked of, in their order.
+/// Groups resources by the node that must handle them, preserving their order.
 fn by_route<T>(
     all: impl IntoIterator<Item = T>,
     resource: impl Fn(&T) -> &ConfigResource,
@@ -45,7 +46,6 @@ fn by_route<T>(
 }
 
 impl Admin {
-    /// The settings of resources.
     pub fn describe_configs(
         &mut self,
         now: Now,
@@ -65,7 +65,6 @@ impl Admin {
         self.begin_all(now, routes.into_iter().map(request).collect())
     }
 
-    /// Changes settings of resources.
     pub fn incremental_alter_configs(
         &mut self,
         now: Now,

@@ -1,4 +1,5 @@
-//! Fetch as `kafka-replica-verification` does it: from any replica, of which only the batches' headers are looked at.
+//! The Fetch request of `kafka-replica-verification`: reads from any replica and keeps only the batch
+//! headers.
 
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
@@ -17,44 +18,40 @@ use super::{Admin, AdminResult, Answer, CallId, Link, Op, Route, Step};
 use crate::error::ClientError;
 use crate::event::TopicPartition;
 
-/// `FetchRequest.DEBUGGING_CONSUMER_ID`: a reader that any replica answers.
+/// `FetchRequest.DEBUGGING_CONSUMER_ID`: a replica id that followers serve too.
 const DEBUGGING_CONSUMER: i32 = -2;
 
-/// What to fetch from a replica.
+/// Parameters of [`Admin::fetch_replica`].
 #[derive(Clone, Debug)]
 pub struct ReplicaFetch {
-    /// The offset from which each partition is fetched.
+    /// Fetch offset of each partition.
     pub partitions: SortedMap<TopicPartition, i64>,
-    /// The ids of their topics.
+    /// Topic ids by topic name.
     pub topic_ids: SortedMap<alloc::string::String, Uuid>,
-    /// The bytes of one partition.
+    /// Maximum bytes per partition.
     pub max_bytes: i32,
-    /// How long the broker may wait for records.
+    /// Maximum time that the broker may wait for records.
     pub max_wait_ms: i32,
 }
 
-/// A batch as a replica has it.
+/// Summary of a batch fetched from a replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BatchSeen {
-    /// Its last offset.
     pub last_offset: i64,
-    /// Its checksum.
     pub crc: u32,
 }
 
-/// A partition as a replica has it.
+/// Data fetched from one replica of a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplicaSeen {
-    /// The high watermark that it knows.
     pub high_watermark: i64,
-    /// The batches that it gave.
     pub batches: Vec<BatchSeen>,
 }
 
 impl Admin {
-    /// Fetches from a broker, be it a leader or a follower. A partition that it refuses has no batches.
+    /// Fetches from a broker, whether it is leader or follower. A partition with an error has no batches.
     ///
-    /// There is one attempt, which fails when the broker cannot be reached, or after `request.timeout.ms`.
+    /// The request is not retried. It fails if the broker is unreachable, or after `request.timeout.ms`.
     pub fn fetch_replica(&mut self, now: Now, broker: i32, fetch: ReplicaFetch) -> CallId {
         let timeout = self.config.common.request_timeout;
         self.begin_within(now, timeout, "fetch", Route::Node(broker), Box::new(FetchReplica { fetch }))
@@ -88,7 +85,7 @@ impl Op for FetchReplica {
                 ..FetchPartition::default()
             };
             if last.replace(&partition.topic) == Some(&partition.topic) {
-                topics.last_mut().expect("the last topic's").partitions.push(wanted);
+                topics.last_mut().expect("the previous partition added an entry for this topic").partitions.push(wanted);
                 continue;
             }
             let id = self.fetch.topic_ids.get(&*partition.topic).copied().unwrap_or(Uuid::ZERO);
@@ -127,7 +124,7 @@ impl Op for FetchReplica {
             let Some(name) = name else { continue };
             for data in &topic.partitions {
                 let headers = data.records.iter().flat_map(HeaderIter::new);
-                // A batch that cannot be read ends what is compared.
+                // The comparison stops at the first unreadable batch.
                 let headers = headers.map_while(|header| header.ok().map(|(_, header)| header));
                 let batches =
                     headers.map(|header| BatchSeen { last_offset: header.last_offset(), crc: header.crc });

@@ -1,7 +1,7 @@
-//! Consumer groups: listGroups, describeConsumerGroups, their offsets, and their deletion.
+//! Consumer group calls: listing, describing and deleting groups, and managing their offsets.
 //!
-//! What concerns one group goes to its coordinator, who is looked up first and again when it is another one by now.
-//! A group of unknown protocol is described as a consumer group first, and as a classic one if it is none
+//! Requests about one group go to its coordinator, which is looked up first, and again if it has moved. A
+//! group of unknown protocol is first described as a consumer group, then as a classic group if that fails
 //! (`DescribeConsumerGroupsHandler.java`).
 
 use alloc::borrow::Cow;
@@ -39,22 +39,22 @@ use crate::error::ClientError;
 use crate::event::TopicPartition;
 
 const GROUP: i8 = 0;
-/// The last versions that name topics and not their ids.
+/// Last version of OffsetFetch and OffsetCommit that identifies topics by name rather than id.
 const LAST_WITH_NAMES: i16 = 9;
 
 impl Admin {
-    /// The groups of all brokers, by name; only those of these states and types, if any are given.
+    /// Lists the groups of all brokers. Non-empty `states` and `types` filter the result.
     pub fn list_groups(&mut self, now: Now, states: &[String], types: &[String]) -> CallId {
         let op = FindBrokers { states: states.to_vec(), types: types.to_vec() };
         self.begin(now, "findAllBrokers", Route::Any, Box::new(op))
     }
 
-    /// Groups with their members.
+    /// Describes groups and their members.
     pub fn describe_groups(&mut self, now: Now, groups: &[String]) -> CallId {
         self.of_groups(now, groups, &Wanted::Description, AdminResult::GroupDescriptions(SortedMap::new()))
     }
 
-    /// The committed offsets of a group.
+    /// Lists the committed offsets of a group.
     pub fn list_group_offsets(&mut self, now: Now, group: &str) -> CallId {
         self.of_groups(now, &[group.into()], &Wanted::Offsets, AdminResult::GroupOffsets(SortedMap::new()))
     }
@@ -95,7 +95,7 @@ impl Admin {
 
 // --- listing
 
-/// Which brokers are there?
+/// Finds the brokers to send ListGroups to.
 #[derive(Clone)]
 struct FindBrokers {
     states: Vec<String>,
@@ -176,7 +176,7 @@ impl Op for ListGroups {
 
 // --- one group
 
-/// What is to be done with a group.
+/// An operation that the group's coordinator handles.
 #[derive(Clone)]
 enum Wanted {
     Description,
@@ -222,10 +222,10 @@ impl Wanted {
         }
     }
 
-    /// An error of a group as a whole (`CoordinatorStrategy.java` and the handlers).
+    /// Handles a group-level error (`CoordinatorStrategy.java` and the handlers).
     fn error(&self, group: &str, code: i16, message: Option<&str>) -> Step {
         match ErrorCode(code) {
-            // It is another one by now, or there will be one.
+            // The coordinator has moved or is not available yet: look it up again.
             ErrorCode::NOT_COORDINATOR | ErrorCode::COORDINATOR_NOT_AVAILABLE => {
                 Step::Next { known: None, next: vec![self.lookup(group.into())], after_error: true }
             }
@@ -234,7 +234,7 @@ impl Wanted {
     }
 }
 
-/// Who coordinates this group?
+/// Looks up the coordinator of a group.
 #[derive(Clone)]
 struct FindCoordinator {
     group: String,
@@ -286,7 +286,7 @@ impl Op for FindCoordinator {
 struct Describe {
     group: String,
     coordinator: NodeInfo,
-    /// It is no consumer group, or the broker knows none.
+    /// Use DescribeGroups: this is not a consumer group, or the broker does not support them.
     classic: bool,
 }
 
@@ -402,7 +402,7 @@ impl Op for Describe {
     }
 }
 
-/// What a member of a consumer group has.
+/// Returns the partitions in a consumer group member's assignment.
 fn partitions_of(assignment: &Assignment<'_>) -> Vec<TopicPartition> {
     let of_topic = |topic: &wire::messages::consumer_group_describe_response::TopicPartitions<'_>| {
         topic.partitions.iter().map(|p| TopicPartition::new(&*topic.topic_name, *p)).collect::<Vec<_>>()
@@ -410,7 +410,7 @@ fn partitions_of(assignment: &Assignment<'_>) -> Vec<TopicPartition> {
     assignment.topic_partitions.iter().flat_map(of_topic).collect()
 }
 
-/// What a member of a classic group was given, as far as it can be read.
+/// Decodes a classic group member's assignment. Returns no partitions if it is malformed.
 fn assignment_of(bytes: &[u8]) -> Vec<TopicPartition> {
     let Ok((told, _)) = decode_versioned_or_later::<ConsumerProtocolAssignment>(bytes) else {
         return Vec::new();
@@ -419,7 +419,7 @@ fn assignment_of(bytes: &[u8]) -> Vec<TopicPartition> {
     all.flat_map(|topic| topic.partitions.iter().map(|p| TopicPartition::new(&*topic.topic, *p))).collect()
 }
 
-/// What is done with one group, but for describing it.
+/// Performs any `GroupAction` other than `Describe`.
 #[derive(Clone)]
 struct Act {
     group: String,
@@ -447,7 +447,7 @@ impl Op for Act {
     fn send(&self, link: Link<'_>) {
         let group = Cow::Owned(self.group.clone());
         match &self.wanted {
-            Wanted::Description => unreachable!("groups are described by an operation of its own"),
+            Wanted::Description => unreachable!("describing a group is handled by the Describe operation"),
             Wanted::Offsets => link.send(&OffsetFetchRequest {
                 groups: vec![OffsetFetchRequestGroup {
                     group_id: group,
@@ -476,7 +476,7 @@ impl Op for Act {
 
     fn answered(&mut self, answer: &Answer<'_>) -> Step {
         let step = match self.wanted {
-            Wanted::Description => unreachable!("groups are described by an operation of its own"),
+            Wanted::Description => unreachable!("describing a group is handled by the Describe operation"),
             Wanted::Offsets => self.offsets(answer),
             Wanted::Commit(_) => self.committed(answer),
             Wanted::OffsetDeletion(_) => self.offsets_deleted(answer),

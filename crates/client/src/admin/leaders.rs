@@ -1,4 +1,4 @@
-//! Who leads partitions, asked before what only their leaders can answer (`PartitionLeaderStrategy.java`).
+//! Leader lookup for requests that only a partition's leader can serve (`PartitionLeaderStrategy.java`).
 
 use alloc::borrow::Cow;
 use alloc::string::ToString;
@@ -11,7 +11,7 @@ use wire::messages::{MetadataRequest, MetadataResponse};
 use super::Link;
 use crate::event::TopicPartition;
 
-/// Asks for the leaders of partitions, which come in order.
+/// Sends a Metadata request for the topics of `partitions`, which must be sorted.
 pub(super) fn ask<'a>(partitions: impl Iterator<Item = &'a TopicPartition>, link: Link<'_>) {
     let mut topics: Vec<&str> = partitions.map(|partition| &*partition.topic).collect();
     topics.dedup();
@@ -26,8 +26,8 @@ pub(super) fn ask<'a>(partitions: impl Iterator<Item = &'a TopicPartition>, link
     });
 }
 
-/// The leader of a partition, or why none is told: its topic's error, UNKNOWN_TOPIC_OR_PARTITION for what is not named,
-/// LEADER_NOT_AVAILABLE for what has none.
+/// Returns the leader of a partition. The error is the topic's error, UNKNOWN_TOPIC_OR_PARTITION if the
+/// response omits the partition, or LEADER_NOT_AVAILABLE if it has no leader.
 pub(super) fn leader_of(
     response: &MetadataResponse<'_>,
     partition: &TopicPartition,

@@ -1,9 +1,9 @@
 //! Kafka's admin client (`KafkaAdminClient.java`, `AdminApiDriver.java`).
 //!
-//! A call goes to any broker, to the controller, to a certain broker, or to the leaders of partitions, and is tried
-//! again with backoff until `default.api.timeout.ms`. What fails, fails with the class and the text of Java's
-//! exception. An owner begins calls ([`Admin::list_topics`] …), passes every input to [`Admin::handle`], calls
-//! [`Admin::drive`] after it, and takes what is done with [`Admin::take_result`].
+//! A call is routed to any broker, to the controller, to a specific broker, or to partition leaders, and is
+//! retried with backoff until `default.api.timeout.ms`. Errors carry the class and message of Java's
+//! exception. The owner starts calls ([`Admin::list_topics`] …), passes every input to [`Admin::handle`],
+//! calls [`Admin::drive`] afterwards, and collects finished calls with [`Admin::take_result`].
 
 mod cluster;
 mod configs;
@@ -46,70 +46,65 @@ pub use transactions::{
 };
 pub use types::*;
 
-/// A call that was begun.
+/// Identifies a started call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CallId(u64);
 
-/// Whom a request goes to.
+/// Destination of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Route {
     /// The broker with the fewest requests in flight.
     Any,
-    /// The broker that passes for the controller.
+    /// The node that the metadata names as controller.
     Controller,
-    /// This broker.
     Node(i32),
 }
 
-/// What an answer means for its request.
+/// Next step for a request after its response.
 enum Step {
-    /// It is done.
     Done(AdminResult),
-    /// It is tried again, if the error is retriable and there is time; else it fails with the error.
+    /// Retry if the error is retriable and the deadline allows; otherwise fail with the error.
     Failed(ClientError),
-    /// It goes on with other requests.
+    /// Continue with follow-up requests.
     Next {
-        /// What is known already.
+        /// The part of the result that is already available.
         known: Option<AdminResult>,
-        /// The requests that take its place; at least one if nothing is known.
+        /// Requests that replace this one. Not empty if `partial` is `None`.
         next: Vec<NextRequest>,
-        /// They come of an error, and wait for a backoff.
+        /// True if the requests are retries, which wait for a backoff.
         after_error: bool,
     },
 }
 
-/// A request that takes the place of another.
+/// A request to be added to a call.
 struct NextRequest {
     name: String,
     route: Route,
     op: Box<dyn Op>,
 }
 
-/// One kind of request: how to send it, and what its answer means.
+/// One kind of request: builds it and interprets its response.
 trait Op: OpClone + Send + Sync {
-    /// Its API.
     fn key(&self) -> ApiKey;
-    /// The latest version that it can make use of.
+    /// Highest API version that the operation can use.
     fn latest(&self) -> i16 {
         i16::MAX
     }
-    /// Sends the request.
     fn send(&self, link: Link<'_>);
-    /// Takes the answer.
     fn answered(&mut self, answer: &Answer<'_>) -> Step;
-    /// The result if it fails as a whole.
+    /// Builds the result for an error that fails the whole request.
     fn failed(&mut self, error: ClientError) -> AdminResult;
-    /// Whether there is one attempt only: it fails with its connection.
+    /// True if the request is never retried, and so fails with its connection.
     fn once(&self) -> bool {
         false
     }
-    /// What to do instead with a broker that does not know the API.
+    /// Returns the request to send instead if the broker does not support this API.
     fn unsupported(&mut self) -> Option<NextRequest> {
         None
     }
 }
 
-/// Cloning of boxed operations: a client can be cloned in the middle of its calls.
+/// Makes boxed operations cloneable, so that a client can be cloned with calls in progress.
 trait OpClone {
     fn clone_box(&self) -> Box<dyn Op>;
 }
@@ -126,7 +121,7 @@ impl Clone for Box<dyn Op> {
     }
 }
 
-/// What an operation sends its request through.
+/// Sends an operation's request to the chosen node.
 struct Link<'a> {
     net: &'a mut NetworkClient<u64>,
     out: &'a mut Outputs,
@@ -138,7 +133,7 @@ struct Link<'a> {
 }
 
 impl Link<'_> {
-    /// The time that the broker may take, in milliseconds.
+    /// Returns the timeout to put into the request, in milliseconds.
     fn timeout_ms(&self) -> i32 {
         self.timeout.as_millis().min(i32::MAX as u64) as i32
     }
@@ -149,14 +144,14 @@ impl Link<'_> {
     }
 }
 
-/// An answer to an operation's request.
+/// The undecoded response to an operation's request.
 struct Answer<'a> {
     done: &'a Done<u64>,
     frame: &'a Rope,
 }
 
 impl<'a> Answer<'a> {
-    /// The body, or the step that ends it all.
+    /// Decodes the body. The error is the step that fails the request.
     fn decode<R: Request<'a>>(&self) -> Result<R::Response<'a>, Step> {
         self.done.decode::<R>(self.frame).map_err(|error| {
             let text = format!("Node {} answered with what cannot be read: {error}", self.done.node);
@@ -167,11 +162,11 @@ impl<'a> Answer<'a> {
 
 #[derive(Clone, Debug)]
 enum State {
-    /// It has no node yet.
+    /// No node has been chosen yet.
     Pending,
-    /// It waits for its node.
+    /// Waiting for the connection to the node.
     Assigned { node: i32 },
-    /// It is sent.
+    /// Sent, and waiting for the response.
     InFlight { node: i32 },
 }
 
@@ -187,25 +182,24 @@ struct Outstanding {
     next_try: Instant,
     next_try_wall_ms: i64,
     state: State,
-    /// It has seen the broker's connection coming, or in use.
+    /// True once the connection to the node was seen connecting or in use.
     connecting: bool,
 }
 
-/// A call: the requests that it consists of, and what is known of its result.
+/// A call in progress: its number of open requests and its partial result.
 #[derive(Clone, Debug, Default)]
 struct Call {
     open: usize,
     result: Option<AdminResult>,
 }
 
-/// An admin client.
 #[derive(Clone)]
 pub struct Admin {
     config: AdminConfig,
     net: NetworkClient<u64>,
     rng: Rng,
     calls: SortedMap<CallId, Call>,
-    /// In the order in which they were made.
+    /// Keyed by an increasing id, so iteration follows creation order.
     requests: SortedMap<u64, Outstanding>,
     results: VecDeque<(CallId, AdminResult)>,
     next: u64,
@@ -213,7 +207,6 @@ pub struct Admin {
 }
 
 impl Admin {
-    /// An admin client that knows its bootstrap servers.
     pub fn new(config: AdminConfig, client_id: &str, bootstrap: Vec<Endpoint>, mut rng: Rng) -> Admin {
         let own = fork(&mut rng);
         let net = NetworkClient::new(
@@ -234,33 +227,33 @@ impl Admin {
         }
     }
 
-    /// An admin client whose bootstrap servers are controllers, and which talks to the active one (KIP-919).
+    /// Creates a client that bootstraps from controllers and sends requests to the active one (KIP-919).
     pub fn of_controllers(config: AdminConfig, client_id: &str, bootstrap: Vec<Endpoint>, rng: Rng) -> Admin {
         let mut admin = Admin::new(config, client_id, bootstrap, rng);
         admin.net.metadata.ask_for_controllers();
         admin
     }
 
-    /// What is known of the cluster's brokers.
+    /// Returns the cached cluster metadata.
     pub fn metadata(&self) -> &Metadata {
         &self.net.metadata
     }
 
-    /// The next call that is done.
+    /// Returns the next finished call and its result.
     pub fn take_result(&mut self) -> Option<(CallId, AdminResult)> {
         self.results.pop_front()
     }
 
-    /// Whether no call is under way.
+    /// True if no call is in progress.
     pub fn is_idle(&self) -> bool {
         self.calls.is_empty()
     }
 
-    /// Takes an input and what ended by it.
+    /// Handles an input and the requests that it completes.
     pub fn handle(&mut self, now: Now, input: &Input, out: &mut Outputs) {
         self.net.handle(now.mono, input, out);
         if !matches!(input, Input::Timer) {
-            // Whatever woke it, it looks at the time of its requests: see `next_deadline`.
+            // Request timeouts are checked on every wakeup, whatever its cause: see `next_deadline`.
             self.net.handle(now.mono, &Input::Timer, out);
         }
         while let Some(done) = self.net.next_done() {
@@ -268,7 +261,7 @@ impl Admin {
         }
     }
 
-    /// Sends what can be sent. To be called after every input and after new calls.
+    /// Sends all requests that are ready. Must be called after every input and after starting calls.
     pub fn drive(&mut self, now: Now, out: &mut Outputs) {
         self.net.sync_nodes();
         self.expire(now, out);
@@ -276,7 +269,7 @@ impl Admin {
             let before = self.next;
             self.assign(now, out);
             self.send_assigned(now, out);
-            // A broker that lacks an API may be asked otherwise: that is a request of its own.
+            // A broker that lacks an API may have caused a fallback request, which needs another pass.
             if self.next == before {
                 break;
             }
@@ -285,11 +278,11 @@ impl Admin {
         self.net.maybe_update_metadata(now.mono, out);
     }
 
-    /// When the client wants [`Input::Timer`].
+    /// Returns the time at which the client needs [`Input::Timer`].
     ///
-    /// Java's admin client sleeps until a call's time is over, not until that of the request in flight: a broker that
-    /// says nothing holds a call for `default.api.timeout.ms`, unless something else wakes the client after
-    /// `request.timeout.ms`. While calls wait for a broker to be known it does not sleep.
+    /// Java's admin client sleeps until the call's deadline, not the in-flight request's. An unresponsive
+    /// broker therefore blocks a call for `default.api.timeout.ms`, unless something else wakes the client
+    /// after `request.timeout.ms`. The client does not sleep while calls wait for a node assignment.
     pub fn next_deadline(&self) -> Option<Instant> {
         let awake = self.requests.values().any(|request| matches!(request.state, State::Pending));
         let mut earliest = match awake {
@@ -298,7 +291,8 @@ impl Admin {
         };
         for request in self.requests.values() {
             earliest = sooner(earliest, Some(request.deadline));
-            // Whose backoff is over waits for a broker, which is the connections' business.
+            // Once its backoff has elapsed, a request waits for a broker, which the connection deadlines
+            // cover.
             if matches!(request.state, State::Pending) && request.next_try > self.driven_at {
                 earliest = sooner(earliest, Some(request.next_try));
             }
@@ -306,14 +300,14 @@ impl Admin {
         earliest
     }
 
-    /// Closes the connections; calls under way get no result.
+    /// Closes all connections. Calls in progress get no result.
     pub fn close(&mut self, out: &mut Outputs) {
         self.net.close(out);
         self.calls.clear();
         self.requests.clear();
     }
 
-    // --- beginning
+    // --- starting calls
 
     fn begin(&mut self, now: Now, name: &str, route: Route, op: Box<dyn Op>) -> CallId {
         self.begin_all(now, alloc::vec![NextRequest { name: name.into(), route, op }])
@@ -324,7 +318,7 @@ impl Admin {
         self.begin_all_within(now, timeout, requests)
     }
 
-    /// The same as `begin`, for a call that has a time of its own.
+    /// Like `start`, with a timeout other than `default.api.timeout.ms`.
     fn begin_within(
         &mut self,
         now: Now,
@@ -347,7 +341,7 @@ impl Admin {
         call
     }
 
-    /// A call that has nothing to ask.
+    /// Starts a call that needs no request and completes immediately.
     fn begin_done(&mut self, result: AdminResult) -> CallId {
         self.next += 1;
         let call = CallId(self.next);
@@ -356,7 +350,7 @@ impl Admin {
     }
 
     fn add(&mut self, call: CallId, request: NextRequest, (deadline, deadline_wall_ms): (Instant, i64)) {
-        self.calls.get_mut(&call).expect("a request belongs to a call").open += 1;
+        self.calls.get_mut(&call).expect("a call stays registered while it has open requests").open += 1;
         self.next += 1;
         let outstanding = Outstanding {
             call,
@@ -376,7 +370,7 @@ impl Admin {
 
     // --- sending
 
-    /// Gives every request that waits for a broker one that is known.
+    /// Assigns a node to each pending request whose backoff has elapsed.
     fn assign(&mut self, now: Now, out: &mut Outputs) {
         let pending: Vec<(u64, Route)> = self
             .requests
@@ -386,7 +380,7 @@ impl Admin {
             .collect();
         for (id, route) in pending {
             let node = self.node_for(now.mono, route, out);
-            let request = self.requests.get_mut(&id).expect("just listed");
+            let request = self.requests.get_mut(&id).expect("the id was collected from the open requests above");
             match node {
                 Some(node) => request.state = State::Assigned { node },
                 None if request.op.once() => {
@@ -403,7 +397,8 @@ impl Admin {
             return None;
         }
         let node = match route {
-            // Another call may just have taken the connection: any broker that will be ready does.
+            // Another call may just have taken the connection, so any broker that will become ready is
+            // accepted.
             Route::Any if !self.net.metadata.is_of_controllers() => return self.net.least_loaded(now, out),
             Route::Any | Route::Controller => self.net.metadata.controller(),
             Route::Node(id) => Some(id),
@@ -431,10 +426,10 @@ impl Admin {
             }
             let unavailable = self.net.is_unavailable(now.mono, node);
             let known = self.net.metadata.broker(node).is_some();
-            let request = self.requests.get_mut(&id).expect("just listed");
+            let request = self.requests.get_mut(&id).expect("the id was collected from the open requests above");
             if request.op.once() {
-                // A broker that could not be reached before is tried again; once it cannot be reached, or is known no
-                // more, that was it.
+                // A broker that was unreachable before this request gets one connection attempt. The request
+                // fails if that attempt fails or the broker leaves the metadata.
                 if unavailable && (request.connecting || !known) {
                     let error = format!("Connection to {node} failed.");
                     self.fail(now, id, ClientError::disconnected(error));
@@ -442,7 +437,7 @@ impl Admin {
                     request.connecting = !unavailable;
                 }
             } else if unavailable {
-                // As Java does when a connection fails: another broker may pass for the controller by now.
+                // As in Java after a failed connection: the metadata may name another controller by now.
                 request.state = State::Pending;
                 self.net.metadata.request_update();
             }
@@ -450,7 +445,7 @@ impl Admin {
     }
 
     fn send(&mut self, now: Now, id: u64, node: i32, out: &mut Outputs) {
-        let request = self.requests.get_mut(&id).expect("the caller has seen it");
+        let request = self.requests.get_mut(&id).expect("the caller passes the id of an open request");
         let Some(version) = self.net.version(node, request.op.key(), request.op.latest()) else {
             return self.unsupported(id, node);
         };
@@ -461,7 +456,7 @@ impl Admin {
     }
 
     fn unsupported(&mut self, id: u64, node: i32) {
-        let mut request = self.requests.remove(&id).expect("the caller has seen it");
+        let mut request = self.requests.remove(&id).expect("the caller passes the id of an open request");
         let deadline = (request.deadline, request.deadline_wall_ms);
         if let Some(next) = request.op.unsupported() {
             self.add(request.call, next, deadline);
@@ -479,7 +474,7 @@ impl Admin {
         self.close_request(request.call, Some(result));
     }
 
-    // --- ending
+    // --- completing calls
 
     fn request_done(&mut self, now: Now, done: Done<u64>, out: &mut Outputs) {
         let Some(request) = self.requests.get_mut(&done.call) else { return };
@@ -488,7 +483,7 @@ impl Admin {
                 let answer = Answer { done: &done, frame };
                 request.op.answered(&answer)
             }
-            Outcome::Sent => unreachable!("every admin request is answered"),
+            Outcome::Sent => unreachable!("every admin request expects a response"),
             Outcome::Disconnected | Outcome::TimedOut => Step::Failed(ClientError::disconnected(format!(
                 "Cancelled {} request with correlation id {} due to node {} being disconnected",
                 request.name, done.correlation, done.node
@@ -511,7 +506,7 @@ impl Admin {
                 self.requests.remove(&done.call);
                 for next in next {
                     self.add(call, next, deadline);
-                    self.requests.get_mut(&self.next).expect("just added").tries = tries;
+                    self.requests.get_mut(&self.next).expect("the request was added above").tries = tries;
                     if after_error {
                         self.delay(now, tries);
                     }
@@ -521,25 +516,25 @@ impl Admin {
         }
     }
 
-    /// The request that was added last waits for a backoff.
+    /// Applies the retry backoff to the most recently added request.
     fn delay(&mut self, now: Now, tries: u32) {
         let backoff = self.config.common.retry_backoff.after(tries - 1, &mut self.rng);
-        let request = self.requests.get_mut(&self.next).expect("just added");
+        let request = self.requests.get_mut(&self.next).expect("the caller has just added a request");
         request.next_try = now.mono + backoff;
         request.next_try_wall_ms = now.wall_ms + backoff.as_millis() as i64;
     }
 
-    /// A request failed: it is tried again, or its call ends with the error (`Call.fail`).
+    /// Retries a failed request, or completes it with the error (`Call.fail`).
     fn fail(&mut self, now: Now, id: u64, error: ClientError) {
         let moved = self.net.metadata.is_of_controllers() && error.code == ErrorCode::NOT_LEADER_OR_FOLLOWER;
         if error.code == ErrorCode::NOT_CONTROLLER || moved {
             self.net.metadata.request_update();
         }
         let backoff = {
-            let request = self.requests.get(&id).expect("the caller has seen it");
+            let request = self.requests.get(&id).expect("the caller passes the id of an open request");
             self.config.common.retry_backoff.after(request.tries, &mut self.rng)
         };
-        let request = self.requests.get_mut(&id).expect("the caller has seen it");
+        let request = self.requests.get_mut(&id).expect("the caller passes the id of an open request");
         request.tries += 1;
         request.next_try = now.mono + backoff;
         request.next_try_wall_ms = now.wall_ms + backoff.as_millis() as i64;
@@ -549,20 +544,20 @@ impl Admin {
             return;
         }
         let error = if late || error.code.retriable() { request.timed_out(now, error) } else { error };
-        let mut request = self.requests.remove(&id).expect("just seen");
+        let mut request = self.requests.remove(&id).expect("the request was looked up above");
         let result = request.op.failed(error);
         self.close_request(request.call, Some(result));
     }
 
     fn close_request(&mut self, id: CallId, result: Option<AdminResult>) {
-        let call = self.calls.get_mut(&id).expect("a request belongs to a call");
+        let call = self.calls.get_mut(&id).expect("a call stays registered while it has open requests");
         call.open -= 1;
         call.result = match (call.result.take(), result) {
             (Some(a), Some(b)) => Some(a.join(b)),
             (a, b) => a.or(b),
         };
         if call.open == 0 {
-            let call = self.calls.remove(&id).expect("just seen");
+            let call = self.calls.remove(&id).expect("the call was looked up above");
             let result = call.result.expect("the last request of a call has a result");
             self.results.push_back((id, result));
         }
@@ -572,7 +567,7 @@ impl Admin {
         let late: Vec<u64> =
             self.requests.iter().filter(|(_, r)| r.deadline <= now.mono).map(|(&id, _)| id).collect();
         for id in late {
-            let request = self.requests.get(&id).expect("just listed");
+            let request = self.requests.get(&id).expect("the id was collected from the open requests above");
             let text = match request.state {
                 State::Pending => "Timed out waiting for a node assignment.",
                 State::Assigned { .. } => "Timed out waiting to send the call.",
@@ -591,7 +586,7 @@ impl Admin {
 }
 
 impl Outstanding {
-    /// The exception when time is over, or the retries are (`handleTimeoutFailure`).
+    /// Builds the error for an expired deadline or exhausted retries (`handleTimeoutFailure`).
     fn timed_out(&self, now: Now, cause: ClientError) -> ClientError {
         if cause.code == ErrorCode::REQUEST_TIMED_OUT {
             return cause;
@@ -604,7 +599,7 @@ impl Outstanding {
     }
 }
 
-/// `DescribeTopicPartitions` as Java's enum has it: `DESCRIBE_TOPIC_PARTITIONS`.
+/// Converts an API name to that of Java's enum: `DescribeTopicPartitions` to `DESCRIBE_TOPIC_PARTITIONS`.
 fn screaming(name: &str) -> String {
     let mut text = String::new();
     for (i, c) in name.chars().enumerate() {
@@ -616,7 +611,7 @@ fn screaming(name: &str) -> String {
     text
 }
 
-/// The outcome that an error code and a message stand for.
+/// Converts an error code and message into a `Result`.
 fn outcome<T>(code: i16, message: Option<&str>, value: impl FnOnce() -> T) -> Result<T, ClientError> {
     match ErrorCode(code) {
         ErrorCode::NONE => Ok(value()),
@@ -624,7 +619,7 @@ fn outcome<T>(code: i16, message: Option<&str>, value: impl FnOnce() -> T) -> Re
     }
 }
 
-/// The same error for everything that was asked for.
+/// Maps every key to the same error.
 fn all_failed<K: Ord, V>(keys: impl IntoIterator<Item = K>, error: &ClientError) -> Each<K, V> {
     keys.into_iter().map(|key| (key, Err(error.clone()))).collect()
 }

@@ -1,7 +1,7 @@
-//! What only leaders know: listOffsets, deleteRecords (`PartitionLeaderStrategy.java`).
+//! Offset calls that partition leaders serve: listOffsets, deleteRecords (`PartitionLeaderStrategy.java`).
 //!
-//! First the leaders are looked up through Metadata, then each is asked for its partitions. Partitions whose leader
-//! has moved meanwhile are looked up again.
+//! Leaders are looked up through Metadata, then each gets a request for its partitions. Partitions whose
+//! leader has moved in the meantime are looked up again.
 
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
@@ -26,8 +26,8 @@ use crate::config::Isolation;
 use crate::error::ClientError;
 use crate::event::TopicPartition;
 
-/// What is wanted of leaders: the offsets at timestamps (-1 end, -2 start, -3 max timestamp …), or the deletion of
-/// what lies before offsets (-1: before the high watermark).
+/// The operation to run on the leaders: list offsets at timestamps (-1 end, -2 start, -3 max timestamp …), or
+/// delete the records before given offsets (-1: the high watermark).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Wanted {
     Offsets { isolation: Isolation },
@@ -58,7 +58,8 @@ impl Wanted {
 }
 
 impl Admin {
-    /// The offsets of partitions at timestamps: -1 the end, -2 the start, -3 the highest timestamp, or milliseconds.
+    /// Lists the offsets of partitions at timestamps in milliseconds, or at -1 (end), -2 (start) or -3
+    /// (highest timestamp).
     pub fn list_offsets(
         &mut self,
         now: Now,
@@ -72,7 +73,7 @@ impl Admin {
         self.begin_all(now, alloc::vec![first])
     }
 
-    /// Deletes what lies before offsets; -1 stands for the high watermark.
+    /// Deletes the records before the given offsets; -1 means the high watermark.
     pub fn delete_records(&mut self, now: Now, partitions: SortedMap<TopicPartition, i64>) -> CallId {
         if partitions.is_empty() {
             return self.begin_done(AdminResult::LowWatermarks(SortedMap::new()));
@@ -82,7 +83,7 @@ impl Admin {
     }
 }
 
-/// Who leads these partitions?
+/// Looks up the leaders of partitions.
 #[derive(Clone)]
 struct Lookup {
     wanted: Wanted,
@@ -112,8 +113,8 @@ impl Op for Lookup {
                 Err(code @ (ErrorCode::TOPIC_AUTHORIZATION_FAILED | ErrorCode::INVALID_TOPIC_EXCEPTION)) => {
                     failed.insert(partition.clone(), ClientError::from_code(code, None));
                 }
-                // No leader yet, a new topic that this broker has not heard of, a partition that is being added:
-                // each may be otherwise in a moment.
+                // All other errors may be transient: no leader yet, or a new topic or partition that has not
+                // reached this broker's metadata.
                 Err(_) => drop(retry.insert(partition.clone(), at)),
             }
         }
@@ -131,9 +132,9 @@ impl Op for Lookup {
         }
         let known = (!failed.is_empty()).then(|| self.failures(failed));
         if next.is_empty() {
-            return Step::Done(known.expect("every partition is somewhere"));
+            return Step::Done(known.expect("with no request left to send, every partition has failed"));
         }
-        // Leaders that are known wait with the others.
+        // Requests to known leaders wait for the same backoff as the repeated lookup.
         Step::Next { known, next, after_error: waits }
     }
 
@@ -165,7 +166,7 @@ impl Lookup {
     }
 }
 
-/// The leader may have moved, or not know of it yet: look it up again.
+/// True if the leader must be looked up again: it may have moved, or not know yet that it leads.
 fn is_stale(error: ErrorCode) -> bool {
     error.refreshes_metadata()
         || matches!(error, ErrorCode::OFFSET_NOT_AVAILABLE | ErrorCode::UNKNOWN_LEADER_EPOCH)
@@ -287,7 +288,7 @@ impl Op for DeleteRecords {
     }
 }
 
-/// What is left is looked up again.
+/// Completes the call, or repeats the leader lookup for the remaining partitions.
 fn again(wanted: Wanted, left: &SortedMap<TopicPartition, i64>, known: AdminResult) -> Step {
     if left.is_empty() {
         return Step::Done(known);

@@ -1,4 +1,4 @@
-//! Partitions and their replicas: electLeaders, alterPartitionReassignments, listPartitionReassignments.
+//! Partition calls: electLeaders, alterPartitionReassignments, listPartitionReassignments.
 
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
@@ -24,7 +24,7 @@ use crate::error::ClientError;
 use crate::event::TopicPartition;
 
 impl Admin {
-    /// Elects leaders of these partitions, or of all.
+    /// Elects leaders for the given partitions, or for all if `None`.
     pub fn elect_leaders(
         &mut self,
         now: Now,
@@ -34,7 +34,8 @@ impl Admin {
         self.begin(now, "electLeaders", Route::Controller, Box::new(ElectLeaders { kind, partitions }))
     }
 
-    /// Gives partitions other replicas, as many as before unless `other_factor`; `None` cancels what is going on.
+    /// Reassigns partitions. `None` cancels a partition's ongoing reassignment. The number of replicas may
+    /// only change with `allow_replication_factor_change`.
     pub fn alter_partition_reassignments(
         &mut self,
         now: Now,
@@ -52,7 +53,7 @@ impl Admin {
         )
     }
 
-    /// The reassignments of these partitions, or of all, that are going on.
+    /// Lists the ongoing reassignments of the given partitions, or of all if `None`.
     pub fn list_partition_reassignments(
         &mut self,
         now: Now,
@@ -67,7 +68,7 @@ impl Admin {
     }
 }
 
-/// Partitions by topic, in their order.
+/// Groups partitions by topic, preserving their order.
 fn by_topic<'a>(partitions: impl IntoIterator<Item = &'a TopicPartition>) -> Vec<(&'a str, Vec<i32>)> {
     let mut topics: Vec<(&str, Vec<i32>)> = Vec::new();
     for partition in partitions {
@@ -155,7 +156,7 @@ impl Op for AlterReassignments {
         }
         let request = AlterPartitionReassignmentsRequest {
             timeout_ms: link.timeout_ms(),
-            // Versions before 1 cannot say it.
+            // Version 0 lacks this field, and always allows the change.
             allow_replication_factor_change: self.other_factor || link.version < 1,
             topics,
         };

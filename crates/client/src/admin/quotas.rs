@@ -1,5 +1,5 @@
-//! Quotas of clients, users and addresses: describeClientQuotas, alterClientQuotas; and listConfigResources, which
-//! names what else has settings.
+//! Quotas of clients, users and IP addresses: describeClientQuotas, alterClientQuotas. Also
+//! listConfigResources.
 
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
@@ -21,7 +21,8 @@ use super::{
 use crate::error::ClientError;
 
 impl Admin {
-    /// The quotas of the entities whose parts are as asked for; `strict` leaves out those with further parts.
+    /// Describes the quotas of entities that match `components`. `strict` excludes entities with additional
+    /// components.
     pub fn describe_client_quotas(
         &mut self,
         now: Now,
@@ -32,7 +33,7 @@ impl Admin {
         self.begin(now, "describeClientQuotas", Route::Any, op)
     }
 
-    /// Sets quotas of an entity, or takes them away; values are the bits of doubles.
+    /// Sets quotas of an entity, or removes those that are `None`. Values are `f64` bit patterns.
     pub fn alter_client_quotas(
         &mut self,
         now: Now,
@@ -42,7 +43,7 @@ impl Admin {
         self.begin(now, "alterClientQuotas", Route::Any, Box::new(AlterQuotas { entity, quotas }))
     }
 
-    /// The resources of some kinds, of all if none is given, that have settings.
+    /// Lists the config resources of the given types, or of all types if `kinds` is empty.
     pub fn list_config_resources(&mut self, now: Now, kinds: &[i8]) -> CallId {
         let op = Box::new(ListResources { kinds: kinds.to_vec() });
         self.begin(now, "listConfigResources", Route::Any, op)

@@ -1,4 +1,4 @@
-//! Calls of an admin client against a scripted cluster.
+//! Tests of admin calls against a scripted cluster.
 
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
@@ -25,7 +25,7 @@ use crate::testing::{Fake, Fall, Machine, TOPIC, bootstrap, ms, rng, settings};
 
 type Begin = Box<dyn FnOnce(&mut Admin, Now) -> CallId>;
 
-/// An application that makes one call at its start.
+/// An application that makes one call at startup.
 struct Caller {
     admin: Admin,
     call: Option<Begin>,
@@ -55,7 +55,7 @@ fn caller(config: &[(&str, &str)], call: impl FnOnce(&mut Admin, Now) -> CallId 
     Caller { admin, call: Some(Box::new(call)), results: Vec::new() }
 }
 
-/// Runs until the call is done, and gives its result.
+/// Runs until the call completes, and returns its result.
 fn run(fake: &mut Fake, mut caller: Caller) -> (Instant, AdminResult) {
     fake.start(&mut caller);
     for second in 1..200 {
@@ -126,8 +126,8 @@ fn an_unanswered_call_names_itself_and_what_it_waited_for() {
     assert!(cause.message.ends_with(" due to node 1 being disconnected"), "{}", cause.message);
 }
 
-/// As Apache Kafka 4.3.1's does when the quorum is lost: ListPartitionReassignments was sent once, with a timeout of
-/// 30 s, and told of after 60 s.
+/// Matches Apache Kafka 4.3.1 with the quorum lost: ListPartitionReassignments was sent once, with a timeout
+/// of 30 s, and the failure was reported after 60 s.
 #[test]
 fn a_request_is_given_up_when_the_client_wakes_up_and_nothing_wakes_it_before_the_call_is_late() {
     let create =
@@ -139,7 +139,7 @@ fn a_request_is_given_up_when_the_client_wakes_up_and_nothing_wakes_it_before_th
     let error = error_of(result);
     assert!(error.message.ends_with(" after 1 attempt(s)"), "{}", error.message);
 
-    // Its metadata is fetched again after 40 s.
+    // The metadata is refreshed after 40 s.
     let mut fake = Fake::new(1, 1);
     fake.handlers.insert(ApiKey::CreateTopics, Box::new(|_, _, _| None));
     let (at, _) = run(&mut fake, caller(&[("metadata.max.age.ms", "40000")], create));
@@ -171,7 +171,7 @@ fn a_broken_connection_is_tried_again() {
     let mut metadata = 0;
     fake.rule = Box::new(move |seen| {
         metadata += usize::from(seen.key == ApiKey::Metadata);
-        // The first is the client's own, the second the call.
+        // The first Metadata request is the client's own refresh, the second is the call.
         if seen.key == ApiKey::Metadata && metadata == 2 { Fall::Break } else { Fall::Answer }
     });
     let (_, result) = run(&mut fake, caller(&[], |admin, now| admin.list_topics(now, false)));
@@ -220,7 +220,7 @@ fn errors_are_the_brokers_words_and_not_controller_is_tried_again() {
     assert_eq!(fake.count(ApiKey::CreateTopics), 2);
 }
 
-/// Answers that a quota refuses so many times, each time for a second.
+/// Returns a handler that throttles `times` requests, each for one second.
 fn throttled(times: usize) -> crate::testing::Handler {
     let mut asked = 0;
     Box::new(move |version, correlation, r: &mut wire::Reader<'_>| {

@@ -1,4 +1,4 @@
-//! Topics: list, describe, create, delete, add partitions.
+//! Topic calls: listTopics, describeTopics, createTopics, deleteTopics, createPartitions.
 
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
@@ -30,21 +30,21 @@ use super::{
 };
 use crate::error::ClientError;
 
-/// Partitions of one page of DescribeTopicPartitions, unless a caller wants another number.
+/// Default number of partitions per DescribeTopicPartitions response.
 pub const PAGE: i32 = 2000;
 
 impl Admin {
-    /// All topics, by name; internal ones too if asked for.
+    /// Lists all topics, sorted by name. Internal topics are included if `internal` is set.
     pub fn list_topics(&mut self, now: Now, internal: bool) -> CallId {
         self.begin(now, "listTopics", Route::Any, Box::new(ListTopics { internal }))
     }
 
-    /// Topics and their partitions, by name.
+    /// Describes topics and their partitions.
     pub fn describe_topics(&mut self, now: Now, names: &[String]) -> CallId {
         self.describe_topics_by_pages(now, names, PAGE)
     }
 
-    /// The same with at most so many partitions in one answer.
+    /// Like `describe_topics`, with at most `limit` partitions per response.
     pub fn describe_topics_by_pages(&mut self, now: Now, names: &[String], limit: i32) -> CallId {
         if names.is_empty() {
             return self.begin_done(AdminResult::TopicDescriptions(SortedMap::new()));
@@ -56,7 +56,7 @@ impl Admin {
         self.begin(now, "describeTopicPartitions", Route::Any, Box::new(op))
     }
 
-    /// Makes topics, or checks only whether they could be made.
+    /// Creates topics, or only validates the request if `validate_only` is set.
     pub fn create_topics(
         &mut self,
         now: Now,
@@ -71,7 +71,6 @@ impl Admin {
         self.begin(now, CreateTopics::NAME, Route::Controller, Box::new(op))
     }
 
-    /// Deletes topics.
     pub fn delete_topics(&mut self, now: Now, names: &[String], options: TopicOptions) -> CallId {
         if names.is_empty() {
             return self.begin_done(AdminResult::Done(SortedMap::new()));
@@ -95,11 +94,11 @@ impl Admin {
     }
 }
 
-/// What a call makes of THROTTLING_QUOTA_EXCEEDED.
+/// Retry state for topics rejected with THROTTLING_QUOTA_EXCEEDED.
 #[derive(Clone)]
 struct QuotaRetry {
     enabled: bool,
-    /// Why what is left was refused before.
+    /// The quota error that caused this retry.
     exceeded: Option<ClientError>,
 }
 
@@ -108,7 +107,8 @@ impl QuotaRetry {
         QuotaRetry { enabled: options.retry_on_quota_violation, exceeded: None }
     }
 
-    /// Takes those out of the results that shall be asked for again, and says why they were refused.
+    /// Removes throttled topics from `results`. Returns their names and the state for the retry, or `None` if
+    /// there is nothing to retry.
     fn take<V>(&self, results: &mut Each<String, V>) -> Option<(Vec<String>, QuotaRetry)> {
         let exceeded = |result: &Result<V, ClientError>| {
             result.as_ref().err().filter(|e| e.code == ErrorCode::THROTTLING_QUOTA_EXCEEDED).cloned()
@@ -120,7 +120,7 @@ impl QuotaRetry {
         Some((again, QuotaRetry { enabled: true, exceeded: Some(why) }))
     }
 
-    /// The error of a call of which something is left. When its time is over because of the quota, that is the reason
+    /// Returns the error for the remaining topics: a timeout after throttling is reported as the quota error
     /// (`maybeCompleteQuotaExceededException`).
     fn error(&self, error: ClientError) -> ClientError {
         match &self.exceeded {
@@ -130,8 +130,8 @@ impl QuotaRetry {
     }
 }
 
-/// A request for what a quota refused, beside what is known of the rest. The connection waits for as long as the broker
-/// wants.
+/// Retries the throttled topics and keeps the results of the others. No backoff is needed, because the
+/// connection observes the broker's throttle time.
 fn again<V>(
     name: &str,
     op: Box<dyn Op>,
@@ -185,13 +185,13 @@ impl Op for ListTopics {
     }
 }
 
-/// The topics that are not described yet, a page at a time.
+/// Describes the remaining topics, one page per request.
 #[derive(Clone)]
 struct DescribeTopicPartitions {
     left: Vec<String>,
     limit: i32,
     page: Option<(String, i32)>,
-    /// A topic of which an earlier page had the first partitions.
+    /// A topic whose first partitions were on an earlier page.
     partial: Option<TopicDescription>,
 }
 
@@ -236,7 +236,7 @@ impl Op for DescribeTopicPartitions {
             described.insert(name, Ok(description));
         }
         let Some(cursor) = response.next_cursor else {
-            // A topic of which the broker says nothing is none that it knows.
+            // Topics missing from the response are unknown to the broker.
             for name in core::mem::take(&mut self.left) {
                 described.entry(name).or_insert_with(|| Err(unknown_topic()));
             }
@@ -257,7 +257,8 @@ impl Op for DescribeTopicPartitions {
         AdminResult::TopicDescriptions(all_failed(self.left.iter().cloned(), &error))
     }
 
-    /// Brokers before 3.7 tell the same but for the eligible leader replicas through Metadata.
+    /// Falls back to Metadata for brokers before 3.7, which returns everything except the eligible leader
+    /// replicas.
     fn unsupported(&mut self) -> Option<NextRequest> {
         let op = DescribeTopicsByMetadata { names: core::mem::take(&mut self.left) };
         Some(NextRequest { name: "describeTopics".into(), route: Route::Any, op: Box::new(op) })
@@ -537,7 +538,7 @@ impl Op for CreatePartitions {
     }
 }
 
-/// What the broker does not speak of has failed, too.
+/// Adds an error for each requested name that the response omits.
 fn unmentioned<'a, V>(
     mut results: Each<String, V>,
     asked: impl IntoIterator<Item = &'a String>,

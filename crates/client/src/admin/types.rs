@@ -1,4 +1,4 @@
-//! What admin calls take and give.
+//! Parameter and result types of admin calls.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -11,97 +11,84 @@ use super::transactions::{ProducerInfo, TransactionDescription, TransactionListi
 use crate::error::ClientError;
 use crate::event::TopicPartition;
 
-/// A result for each of the things that were asked for.
+/// One result per requested key.
 pub type Each<K, V> = SortedMap<K, Result<V, ClientError>>;
 
-/// A broker of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeInfo {
-    /// Its id.
     pub id: i32,
-    /// Where it listens.
     pub endpoint: Endpoint,
-    /// Its rack.
     pub rack: Option<String>,
-    /// Whether it is fenced; only told when fenced brokers were asked for.
+    /// Only reported if the call included fenced brokers.
     pub fenced: bool,
 }
 
-/// `describeCluster`.
+/// Result of `describeCluster`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterDescription {
-    /// The cluster's id.
     pub cluster_id: String,
-    /// The broker that passes for the controller.
+    /// The broker that the response names as controller.
     pub controller: Option<i32>,
-    /// By id.
+    /// Sorted by id.
     pub nodes: Vec<NodeInfo>,
 }
 
-/// A topic of `listTopics`.
+/// An entry in the result of `listTopics`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TopicListing {
-    /// Its name.
     pub name: String,
-    /// Its id.
     pub id: Uuid,
-    /// Whether Kafka uses it itself.
+    /// True for Kafka's internal topics.
     pub internal: bool,
 }
 
-/// A topic of `describeTopics`.
+/// An entry in the result of `describeTopics`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TopicDescription {
-    /// Its name.
     pub name: String,
-    /// Its id.
     pub id: Uuid,
-    /// Whether Kafka uses it itself.
+    /// True for Kafka's internal topics.
     pub internal: bool,
-    /// By number.
+    /// Sorted by partition index.
     pub partitions: Vec<PartitionDescription>,
 }
 
-/// A partition of `describeTopics`.
+/// A partition in the result of `describeTopics`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionDescription {
-    /// Its number.
     pub partition: i32,
-    /// The leader, if there is one.
     pub leader: Option<i32>,
-    /// The leader epoch.
     pub leader_epoch: i32,
     /// In assignment order.
     pub replicas: Vec<i32>,
-    /// In sync.
     pub isr: Vec<i32>,
-    /// Eligible leader replicas; absent if the broker does not tell.
+    /// Eligible leader replicas; `None` if the broker does not report them.
     pub elr: Option<Vec<i32>>,
-    /// Last known eligible leader replicas; absent if the broker does not tell.
+    /// Last known eligible leader replicas; `None` if the broker does not report them.
     pub last_known_elr: Option<Vec<i32>>,
-    /// The replicas whose brokers are away.
+    /// Replicas whose brokers are offline.
     pub offline: Vec<i32>,
 }
 
-/// A topic to make.
+/// A topic to create.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NewTopic {
-    /// Its name.
     pub name: String,
     /// The number of partitions; the broker's default if absent.
     pub partitions: Option<i32>,
     /// The replication factor; the broker's default if absent.
     pub replication_factor: Option<i16>,
-    /// The replicas of each partition, instead of the two numbers; empty if the controller places them.
+    /// Replicas of each partition, overriding `partitions` and `replication_factor`. Empty lets the
+    /// controller place them.
     pub assignment: Vec<Vec<i32>>,
-    /// Its settings.
     pub configs: SortedMap<String, String>,
 }
 
-/// How partitions are made and deleted (`CreateTopicsOptions`, `DeleteTopicsOptions`, `CreatePartitionsOptions`).
+/// Options for calls that create or delete partitions (`CreateTopicsOptions`, `DeleteTopicsOptions`,
+/// `CreatePartitionsOptions`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TopicOptions {
-    /// What THROTTLING_QUOTA_EXCEEDED refuses is asked for again until the call's time is over.
+    /// Retry topics rejected with THROTTLING_QUOTA_EXCEEDED until the call's deadline.
     pub retry_on_quota_violation: bool,
 }
 
@@ -111,42 +98,37 @@ impl Default for TopicOptions {
     }
 }
 
-/// A topic that was made.
+/// An entry in the result of `createTopics`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CreatedTopic {
-    /// Its id.
     pub id: Uuid,
-    /// The number of partitions.
     pub partitions: i32,
-    /// The replication factor.
     pub replication_factor: i16,
 }
 
-/// What `createPartitions` wants of a topic.
+/// Parameters of `createPartitions` for one topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NewPartitions {
-    /// The number of partitions after it.
+    /// Total number of partitions afterwards.
     pub count: i32,
     /// The replicas of each new partition; absent if the controller places them.
     pub assignment: Option<Vec<Vec<i32>>>,
 }
 
-/// A thing that has settings.
+/// A resource that has configs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ConfigResource {
     /// 2 topic, 4 broker, 8 broker logger, 16 client metrics, 32 group.
     pub kind: i8,
-    /// Its name; empty for the cluster-wide defaults of brokers.
+    /// Empty for the cluster-wide broker defaults.
     pub name: String,
 }
 
 impl ConfigResource {
-    /// A topic.
     pub fn topic(name: impl Into<String>) -> ConfigResource {
         ConfigResource { kind: 2, name: name.into() }
     }
 
-    /// A broker.
     pub fn broker(id: i32) -> ConfigResource {
         ConfigResource { kind: 4, name: alloc::format!("{id}") }
     }
@@ -157,48 +139,41 @@ impl ConfigResource {
     }
 }
 
-/// A setting of `describeConfigs`.
+/// An entry in the result of `describeConfigs`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigEntry {
-    /// Its name.
     pub name: String,
-    /// Its value; absent if it is sensitive.
+    /// `None` if the config is sensitive.
     pub value: Option<String>,
-    /// Whether it cannot be changed.
     pub read_only: bool,
-    /// Whether its value is secret.
     pub sensitive: bool,
     /// 1 topic, 2 broker, 3 cluster default, 4 static, 5 default, 6 logger, 7 client metrics, 8 group.
     pub source: i8,
     /// The type: 1 boolean, 2 string, 3 int, 4 short, 5 long, 6 double, 7 list, 8 class, 9 password.
     pub kind: i8,
-    /// Where else it has a value, highest precedence first: name, value, source.
+    /// Values from all sources as (name, value, source), highest precedence first.
     pub synonyms: Vec<(String, Option<String>, i8)>,
-    /// What it is for, if that was asked for.
+    /// Only present if documentation was requested.
     pub documentation: Option<String>,
 }
 
-/// What `incrementalAlterConfigs` does with a setting.
+/// One change in `incrementalAlterConfigs`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AlterConfig {
-    /// The setting.
     pub name: String,
-    /// What to do.
     pub op: AlterOp,
-    /// The value; nothing for a deletion.
+    /// `None` for a deletion.
     pub value: Option<String>,
 }
 
 /// The operations of `incrementalAlterConfigs`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AlterOp {
-    /// Sets it.
     Set = 0,
-    /// Takes it away.
     Delete = 1,
-    /// Adds to a list.
+    /// Adds values to a list config.
     Append = 2,
-    /// Takes from a list.
+    /// Removes values from a list config.
     Subtract = 3,
 }
 
@@ -207,145 +182,124 @@ pub enum AlterOp {
 pub enum ElectionType {
     /// The first replica of the assignment.
     Preferred = 0,
-    /// Any live replica, if no one in sync lives.
+    /// Any live replica, if no in-sync replica is alive.
     Unclean = 1,
 }
 
-/// An offset of `listOffsets`; -1 where there is none.
+/// An entry in the result of `listOffsets`. The offset is -1 if there is none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OffsetInfo {
-    /// The offset.
     pub offset: i64,
-    /// The record's timestamp, -1 if not told.
+    /// The record's timestamp; -1 if not reported.
     pub timestamp: i64,
-    /// The leader epoch of the record, if told.
+    /// The record's leader epoch, if reported.
     pub leader_epoch: Option<i32>,
 }
 
-/// A voter or observer of `describeMetadataQuorum`.
+/// A voter or observer in the result of `describeMetadataQuorum`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QuorumReplica {
-    /// Its id.
     pub id: i32,
-    /// Its directory's id.
     pub directory_id: Uuid,
-    /// Its log end offset.
     pub log_end_offset: i64,
-    /// When it last fetched, in milliseconds; -1 if unknown.
+    /// Time of the last fetch; -1 if unknown.
     pub last_fetch_ms: i64,
-    /// When it had last caught up, in milliseconds; -1 if unknown.
+    /// Time at which the replica was last caught up; -1 if unknown.
     pub last_caught_up_ms: i64,
 }
 
-/// `describeMetadataQuorum`.
+/// Result of `describeMetadataQuorum`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QuorumInfo {
-    /// The leader.
     pub leader: i32,
-    /// The leader epoch.
     pub leader_epoch: i32,
-    /// The high watermark.
     pub high_watermark: i64,
-    /// The voters.
     pub voters: Vec<QuorumReplica>,
-    /// The observers.
     pub observers: Vec<QuorumReplica>,
     /// The controllers' listeners, by id: name and endpoint.
     pub nodes: SortedMap<i32, Vec<(String, Endpoint)>>,
 }
 
-/// The versions of one API, or of one feature.
+/// Inclusive version range of an API or feature.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Versions {
-    /// The lowest.
     pub min: i16,
-    /// The highest.
     pub max: i16,
 }
 
-/// `describeFeatures`, and the APIs of the broker that answered.
+/// Result of `describeFeatures`, plus the API versions of the responding broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FeatureMetadata {
-    /// What the broker supports, by feature.
+    /// Versions that the broker supports, by feature.
     pub supported: SortedMap<String, Versions>,
-    /// What the cluster has finalized, by feature.
+    /// Finalized levels of the cluster, by feature.
     pub finalized: SortedMap<String, Versions>,
-    /// The epoch of what is finalized.
+    /// Epoch of the finalized features.
     pub epoch: Option<i64>,
     /// The versions of each API, by key.
     pub apis: SortedMap<i16, Versions>,
 }
 
-/// How `updateFeatures` may change the level of a feature.
+/// The kind of change that `updateFeatures` may make to a feature level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum UpgradeType {
-    /// Upwards only.
     Upgrade = 1,
-    /// Downwards, if no metadata is lost by it.
+    /// Allows a downgrade that loses no metadata.
     SafeDowngrade = 2,
-    /// Downwards, whatever is lost.
+    /// Allows a downgrade even if it loses metadata.
     UnsafeDowngrade = 3,
 }
 
-/// The parts of an entity that has quotas: each a type (`user`, `client-id`, `ip`) and a name, none for the default.
+/// Components of a quota entity: type (`user`, `client-id`, `ip`) to name, `None` for the default entity.
 pub type QuotaEntity = SortedMap<String, Option<String>>;
 
-/// Which entities `describeClientQuotas` asks for, by a part of theirs.
+/// Filter on one entity component in `describeClientQuotas`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum QuotaMatch {
-    /// Those of this name.
     Name(String),
-    /// The default.
     Default,
-    /// Any name.
     Any,
 }
 
-/// A reassignment that is going on.
+/// An ongoing partition reassignment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reassignment {
     /// All replicas, old and new.
     pub replicas: Vec<i32>,
-    /// Those that are added.
     pub adding: Vec<i32>,
-    /// Those that go.
     pub removing: Vec<i32>,
 }
 
 /// A log directory of a broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogDirDescription {
-    /// Its path.
     pub path: String,
-    /// Why it cannot be used.
+    /// Set if the directory is unusable.
     pub error: Option<ClientError>,
-    /// The size of its file system, -1 if not told.
+    /// Size of the file system; -1 if not reported.
     pub total_bytes: i64,
-    /// What of it is free, -1 if not told.
+    /// Free space on the file system; -1 if not reported.
     pub usable_bytes: i64,
-    /// The replicas in it.
     pub replicas: SortedMap<TopicPartition, ReplicaInfo>,
 }
 
 /// A replica in a log directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReplicaInfo {
-    /// Its segments' bytes.
+    /// Total size of the segments, in bytes.
     pub size: i64,
-    /// By how much it lags.
     pub offset_lag: i64,
-    /// Whether it is going to take another's place.
+    /// True for a future replica, which will replace the current one.
     pub future: bool,
 }
 
-/// A group in a list.
+/// An entry in the result of `listGroups`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupListing {
-    /// Its name.
     pub id: String,
-    /// The protocol of its members, `consumer` for consumers; empty if it never had any.
+    /// Protocol type of the members, `consumer` for consumers; empty if the group never had members.
     pub protocol: String,
-    /// Kafka's name of its state.
+    /// Kafka's name of the group state.
     pub state: String,
     /// `classic`, `consumer`, …
     pub kind: String,
@@ -354,54 +308,49 @@ pub struct GroupListing {
 /// A group with its members.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupDescription {
-    /// Whether its protocol is KIP-848's.
+    /// True if the group uses the KIP-848 protocol.
     pub consumer: bool,
-    /// Kafka's name of its state.
+    /// Kafka's name of the group state.
     pub state: String,
-    /// The assignor; empty if there is none now.
+    /// Empty if no assignor is currently selected.
     pub assignor: String,
-    /// Its coordinator.
     pub coordinator: NodeInfo,
-    /// The group's epoch, of a consumer group.
+    /// Group epoch; `None` for a classic group.
     pub epoch: Option<i32>,
-    /// The epoch of the target assignment, of a consumer group.
+    /// Target assignment epoch; `None` for a classic group.
     pub target_epoch: Option<i32>,
-    /// Its members.
     pub members: Vec<MemberDescription>,
 }
 
 /// A member of a group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberDescription {
-    /// Its id.
     pub id: String,
-    /// Its `group.instance.id`.
+    /// The member's `group.instance.id`.
     pub instance: Option<String>,
-    /// Its `client.id`.
     pub client_id: String,
-    /// Its address.
     pub host: String,
-    /// Its epoch, in a consumer group.
+    /// Member epoch; `None` in a classic group.
     pub epoch: Option<i32>,
-    /// What it has.
+    /// Currently assigned partitions.
     pub assignment: Vec<TopicPartition>,
-    /// What it is to have, in a consumer group.
+    /// Target assignment; `None` in a classic group.
     pub target: Option<Vec<TopicPartition>>,
 }
 
 /// A committed offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CommittedOffset {
-    /// The next to be read.
+    /// Offset of the next record to read.
     pub offset: i64,
-    /// The leader epoch of the last one read.
+    /// Leader epoch of the last record read.
     pub leader_epoch: Option<i32>,
 }
 
-/// An entity and the quotas that are set for it, as the bits of their values.
+/// An entity and its quotas, with values as `f64` bit patterns.
 pub type EntityQuotas = (QuotaEntity, SortedMap<String, u64>);
 
-/// What a call gave.
+/// Result of an admin call.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AdminResult {
     /// `describeCluster`.
@@ -418,7 +367,8 @@ pub enum AdminResult {
     Configs(Each<ConfigResource, Vec<ConfigEntry>>),
     /// `incrementalAlterConfigs`, by resource.
     ConfigsAltered(Each<ConfigResource, ()>),
-    /// `electLeaders`, `alterPartitionReassignments`, changes of a group's offsets: by partition, or the failure of the whole.
+    /// `electLeaders`, `alterPartitionReassignments`, changes to a group's offsets: by partition, or a
+    /// top-level error.
     Partitions(Result<Each<TopicPartition, ()>, ClientError>),
     /// `listOffsets`, by partition.
     Offsets(Each<TopicPartition, OffsetInfo>),
@@ -432,7 +382,7 @@ pub enum AdminResult {
     Reassignments(Result<SortedMap<TopicPartition, Reassignment>, ClientError>),
     /// `describeLogDirs`, by broker.
     LogDirs(Each<i32, Vec<LogDirDescription>>),
-    /// `describeClientQuotas`: values by entity, each the bits of a double.
+    /// `describeClientQuotas`: values by entity, as `f64` bit patterns.
     Quotas(Result<Vec<EntityQuotas>, ClientError>),
     /// `listConfigResources`: names.
     ConfigResources(Result<Vec<ConfigResource>, ClientError>),
@@ -450,12 +400,12 @@ pub enum AdminResult {
     Producers(Each<TopicPartition, Vec<ProducerInfo>>),
     /// `listConsumerGroupOffsets`, by group.
     GroupOffsets(Each<String, SortedMap<TopicPartition, CommittedOffset>>),
-    /// What a replica gave of partitions.
+    /// `fetch_replica`, by partition.
     Replicas(Result<SortedMap<TopicPartition, super::ReplicaSeen>, ClientError>),
 }
 
 impl AdminResult {
-    /// Joins the results of the requests that one call was split into.
+    /// Merges the results of the requests that one call was split into.
     pub(super) fn join(self, other: AdminResult) -> AdminResult {
         use AdminResult::*;
         match (self, other) {
@@ -478,13 +428,13 @@ impl AdminResult {
             (Transactions(Err(error)), Transactions(_)) | (Transactions(_), Transactions(Err(error))) => {
                 Transactions(Err(error))
             }
-            // One broker that cannot be asked spoils the list.
+            // An error from one broker fails the whole listing.
             (Groups(Ok(mut a)), Groups(Ok(b))) => {
                 a.extend(b);
                 Groups(Ok(a))
             }
             (Groups(Err(error)), Groups(_)) | (Groups(_), Groups(Err(error))) => Groups(Err(error)),
-            (a, b) => panic!("{a:?} and {b:?} are not parts of one result"),
+            (a, b) => panic!("{a:?} and {b:?} are different kinds of result and cannot be merged"),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Voters of the quorum: addRaftVoter, removeRaftVoter (KIP-853).
+//! Quorum membership calls: addRaftVoter, removeRaftVoter (KIP-853).
 
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
@@ -15,7 +15,7 @@ use super::{Admin, AdminResult, Answer, CallId, Link, Op, Route, Step};
 use crate::error::ClientError;
 
 impl Admin {
-    /// Makes a controller that follows the quorum a voter of it.
+    /// Promotes an observing controller to a voter.
     pub fn add_raft_voter(
         &mut self,
         now: Now,
@@ -28,7 +28,7 @@ impl Admin {
         self.begin(now, "addRaftVoter", Route::Any, op)
     }
 
-    /// Takes a voter out of the quorum.
+    /// Removes a voter from the quorum.
     pub fn remove_raft_voter(&mut self, now: Now, id: i32, directory_id: Uuid) -> CallId {
         let of_controllers = self.net.metadata.is_of_controllers();
         let op = Box::new(RemoveVoter { id, directory_id, of_controllers });
@@ -110,7 +110,8 @@ impl Op for RemoveVoter {
     }
 }
 
-/// Only another controller is tried: whatever else the quorum says, retriable or not, is the end of the call.
+/// Retries only errors that point to another controller. Any other error completes the call, even a retriable
+/// one.
 fn ended(of_controllers: bool, code: i16, message: Option<&str>) -> Step {
     let code = ErrorCode(code);
     if code == ErrorCode::NONE {

@@ -1,5 +1,5 @@
-//! `kafka-broker-api-versions` (`BrokerApiVersionsCommand.java`, `NodeApiVersions.toString`): which versions of which
-//! API each broker serves, and which of them this version's clients would use.
+//! `kafka-broker-api-versions` (`BrokerApiVersionsCommand.java`, `NodeApiVersions.toString`): prints the API
+//! versions that each broker supports, and the one that a client of this release would use.
 
 use alloc::format;
 use alloc::string::String;
@@ -64,7 +64,7 @@ fn versions(served: &SortedMap<i16, Versions>) -> String {
     format!("(\n\t{}\n)", texts.join(",\n\t"))
 }
 
-/// `Produce(0): 0 to 13 [usable: 13]`.
+/// Formats one API: `Produce(0): 0 to 13 [usable: 13]`.
 fn version(key: i16, range: Versions) -> String {
     let both = if range.min == range.max {
         format!("{}", range.min)

@@ -1,13 +1,14 @@
-//! Command lines as argparse4j reads them: `kafka-cluster`, `kafka-metadata-quorum`, `kafka-features`.
+//! Command-line parsing compatible with argparse4j, used by `kafka-cluster`, `kafka-metadata-quorum`,
+//! `kafka-features` and others.
 //!
-//! Options of the tool come before its command's name, those of the command after it. Long names may be cut short as
-//! long as they are not ambiguous.
+//! The tool's options come before the subcommand, the subcommand's options after it. Long names may be
+//! abbreviated to any unambiguous prefix.
 
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-/// An option: its long name, perhaps a short one, and whether it takes a value.
+/// Declaration of an option.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Arg {
     pub name: &'static str,
@@ -23,31 +24,31 @@ pub(super) const fn switch(name: &'static str) -> Arg {
     Arg { name, short: None, value: false }
 }
 
-/// A tool, or one of its commands.
+/// Declaration of a tool or of one of its subcommands.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Parser {
-    /// The command's name; empty for the tool itself.
+    /// Name of the subcommand; empty for the tool itself.
     pub name: &'static str,
     pub args: &'static [Arg],
-    /// Of these exactly one must be given, if there are any.
+    /// If not empty, exactly one of these options must be given.
     pub one_of: &'static [&'static str],
-    /// The text behind `usage: `.
+    /// The text after `usage: `.
     pub usage: &'static str,
 }
 
-/// What a command line says.
+/// A parsed command line.
 #[derive(Clone, Debug)]
 pub(super) struct Arguments {
     pub command: &'static str,
     given: Vec<(&'static str, Option<String>)>,
 }
 
-/// Why it cannot be read, or that it asks for help.
+/// A parse error, or a request for help.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Unread {
-    /// What is wrong, and what to say of it on standard error: the usage, and that.
+    /// `message` describes the error; `text` is the full output for stderr, with the usage.
     Error { why: String, text: String },
-    /// The usage, for standard output.
+    /// The usage text, for stdout.
     Help(String),
 }
 
@@ -56,12 +57,12 @@ impl Arguments {
         self.given.iter().any(|(given, _)| *given == name)
     }
 
-    /// The last value of an option.
+    /// Returns the last value of an option.
     pub fn value(&self, name: &str) -> Option<&str> {
         self.given.iter().rev().find(|(given, _)| *given == name).and_then(|(_, value)| value.as_deref())
     }
 
-    /// Which of these are given, in the order in which they were given first.
+    /// Returns those of `names` that were given, in order of first appearance.
     pub fn in_order(&self, names: &[&'static str]) -> Vec<&'static str> {
         let mut given: Vec<&'static str> = Vec::new();
         for (name, _) in &self.given {
@@ -72,12 +73,12 @@ impl Arguments {
         given
     }
 
-    /// All values of an option that may be repeated.
+    /// Returns all values of a repeatable option.
     pub fn values(&self, name: &str) -> impl Iterator<Item = &str> {
         self.given.iter().filter(move |(given, _)| *given == name).filter_map(|(_, value)| value.as_deref())
     }
 
-    /// Reads the words behind the tool's name.
+    /// Parses the arguments after the tool's name.
     pub fn parse(
         program: &str,
         tool: &'static Parser,
@@ -149,21 +150,21 @@ impl Arguments {
     }
 }
 
-/// The usage, and in lines of at most 75 characters what is wrong.
+/// Builds a parse error whose text is the usage followed by the message, wrapped at 75 columns.
 pub(super) fn misused(program: &str, usage: &str, text: &str) -> Unread {
     let lines = justified(&format!("{program}: error: {text}"));
     Unread::Error { why: text.into(), text: format!("usage: {usage}\n{lines}\n") }
 }
 
-/// A text in lines of 75 characters, as argparse4j's `TextHelper` makes them: what a line but the last lacks is spread
-/// over its spaces.
+/// Wraps and justifies text at 75 columns like argparse4j's `TextHelper`: all lines but the last are padded
+/// between their words.
 fn justified(text: &str) -> String {
     const WIDTH: usize = 75;
     let mut lines: Vec<String> = Vec::new();
     let mut line = String::new();
     let mut pieces = pieces(text).into_iter().peekable();
     while let Some(piece) = pieces.next() {
-        // The space behind a word must fit, too, and so must the end of the last line.
+        // The space after a word must fit too, as must the end of the last line.
         let end = usize::from(pieces.peek().is_none());
         if line.chars().count() + piece.chars().count() + end > WIDTH && !line.is_empty() {
             lines.push(spread(line.trim_end(), WIDTH));
@@ -175,7 +176,7 @@ fn justified(text: &str) -> String {
     lines.join("\n")
 }
 
-/// What cannot be shared out evenly goes to the spaces in the middle.
+/// Pads a line to `width`. Spaces that cannot be distributed evenly go to the middle gaps.
 fn spread(line: &str, width: usize) -> String {
     let words: Vec<&str> = line.split(' ').collect();
     let gaps = words.len() - 1;
@@ -195,8 +196,8 @@ fn spread(line: &str, width: usize) -> String {
     text
 }
 
-/// Where a line may be broken, as Java's `BreakIterator.getLineInstance` finds it: behind spaces, hyphens and the marks
-/// that end words, and before brackets that open, but not in numbers.
+/// Splits text at the break opportunities of Java's `BreakIterator.getLineInstance`: after spaces, hyphens
+/// and closing punctuation, and before opening brackets, but not inside numbers.
 fn pieces(line: &str) -> Vec<&str> {
     let mut pieces = Vec::new();
     let mut start = 0;
@@ -210,7 +211,7 @@ fn pieces(line: &str) -> Vec<&str> {
     pieces
 }
 
-/// Whether a line may be broken between a piece and the character behind it.
+/// True if a line may break between `piece` and the next character.
 fn breaks(piece: &str, next: char) -> bool {
     const ENDS: &str = ".,:;!?%)]}\"";
     let last = piece.chars().next_back().unwrap_or(' ');
@@ -236,7 +237,7 @@ fn title(arg: &Arg) -> String {
     }
 }
 
-/// The option of that name, or of the only one that begins so.
+/// Finds an option by its name or by an unambiguous prefix.
 fn find(parser: &Parser, name: &str) -> Result<&'static Arg, String> {
     if let Some(arg) = parser.args.iter().find(|arg| arg.name == name || arg.short == Some(name)) {
         return Ok(arg);
@@ -258,7 +259,7 @@ fn find(parser: &Parser, name: &str) -> Result<&'static Arg, String> {
 mod tests {
     use super::*;
 
-    /// As Java 17 breaks them.
+    /// Expected values come from Java 17.
     #[test]
     fn lines_break_where_javas_do() {
         let cases = [
@@ -283,7 +284,7 @@ mod tests {
         }
     }
 
-    /// As Apache Kafka 4.3.1's tools printed them.
+    /// Expected values were captured from Apache Kafka 4.3.1's tools.
     #[test]
     fn what_is_wrong_is_told_in_lines_of_75_characters() {
         let cases = [

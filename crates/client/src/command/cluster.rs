@@ -19,7 +19,7 @@ const TOOL: Parser = Parser {
 const SERVER: Arg = arg("--bootstrap-server", Some("-b"));
 const CONTROLLER: Arg = arg("--bootstrap-controller", Some("-C"));
 const COMMAND_CONFIG: Arg = arg("--command-config", None);
-/// What `--command-config` was called before 4.2.
+/// The name of `--command-config` before Kafka 4.2.
 const CONFIG: Arg = arg("--config", Some("-c"));
 
 const ONE_OF: &[&str] = &["--bootstrap-server", "--bootstrap-controller"];

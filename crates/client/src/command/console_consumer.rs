@@ -1,7 +1,7 @@
-//! `kafka-console-consumer` (`ConsoleConsumer.java`): records of a topic as lines on standard output.
+//! `kafka-console-consumer` (`ConsoleConsumer.java`): prints a topic's records to standard output.
 //!
-//! It is a member of a group: the one of `--group`, or one that it makes for itself, `console-consumer-N`, and in which
-//! it commits nothing. With `--partition` it reads that partition and is in no group.
+//! The consumer joins the group given by `--group`, or else a generated group `console-consumer-N`, in which
+//! it does not commit. With `--partition` it reads that partition without a group.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -35,11 +35,10 @@ const DEFAULT_FORMATTER: &str = "org.apache.kafka.tools.consumer.DefaultMessageF
 
 const OPTIONS: Help = Help(super::help::CONSOLE_CONSUMER);
 
-/// Options that cannot go together: the older, and the newer.
+/// Pairs of deprecated option and replacement, which are mutually exclusive.
 const RENAMED: [(&str, &str); 2] =
     [("consumer-property", "command-property"), ("consumer.config", "command-config")];
 
-/// The tool at work.
 #[derive(Clone)]
 pub(super) struct ConsoleConsumer {
     consumer: Consumer,
@@ -50,11 +49,12 @@ pub(super) struct ConsoleConsumer {
     timeout: Option<Nanos>,
     waiting_since: Instant,
     count: u64,
-    /// It closes, to exit with this.
+    /// The exit code, once the consumer is closing.
     closing: Option<i32>,
 }
 
-/// An exception of the options ends the JVM, one of the consumer is logged.
+/// Logs an exception from the consumer. One from option handling is printed as uncaught, as it would end the
+/// JVM.
 fn tell(exception: &Exception, terminal: &mut Terminal<'_>) {
     if exception.class.starts_with("org.apache.kafka.common") {
         terminal.log_error("Unknown error when running consumer: ", LOGGER, Some(exception));
@@ -152,7 +152,7 @@ impl ConsoleConsumer {
             formatter,
             skip_errors: options.has("skip-message-on-error"),
             systest_events: options.has("enable-systest-events"),
-            // Any other negative number lets the loop end at once.
+            // Any other negative number ends the loop immediately.
             max_messages: (max != -1).then(|| u64::try_from(max).unwrap_or(0)),
             timeout: timeout.map(|ms| Nanos(ms.saturating_mul(1_000_000))),
             waiting_since: terminal.now.mono,
@@ -161,7 +161,8 @@ impl ConsoleConsumer {
         })
     }
 
-    /// When it has waited for longer than the timeout, which Java sees at the next millisecond.
+    /// Returns the time at which `--timeout-ms` is exceeded. Java notices this one millisecond after the
+    /// timeout.
     fn timeout_at(&self) -> Option<Instant> {
         self.timeout.map(|timeout| self.waiting_since + timeout + Nanos::from_millis(1))
     }
@@ -198,7 +199,7 @@ impl ConsoleConsumer {
                     Err(error) => failure = Some(error),
                 }
             });
-            // What was not printed is not committed either.
+            // Rewind, so that records that were not printed are not committed.
             for (partition, offset) in untouched {
                 self.consumer.seek(&partition, offset);
             }
@@ -222,7 +223,7 @@ impl ConsoleConsumer {
         }
     }
 
-    /// An exception of `poll` ends the consumer, and the tool says nothing of it by its exit status.
+    /// Logs an exception from `poll` and closes the consumer. The exit code is still 0.
     fn give_up(&mut self, now: Now, thrown: &Exception, out: &mut Outputs) {
         let text = "Error processing message, terminating consumer process: ";
         Terminal { now, out }.log_error(text, LOGGER, Some(thrown));
@@ -298,7 +299,7 @@ fn consumer_settings(spec: &CommandSpec, options: &Options, terminal: &mut Termi
     Ok(settings)
 }
 
-/// Sets the group that it is to be a member of.
+/// Sets `group.id` from the options, or generates one.
 fn set_group(options: &Options, settings: &mut Settings, terminal: &mut Terminal<'_>, rng: &mut Rng) -> Ran {
     let groups: SortedSet<&str> =
         options.values("group").chain(settings.get("group.id").map(String::as_str)).collect();
@@ -319,11 +320,11 @@ fn set_group(options: &Options, settings: &mut Settings, terminal: &mut Terminal
         Some(group) => {
             settings.insert("group.id".into(), group);
         }
-        // A partition is assigned, and no coordinator is asked for anything.
+        // With a manually assigned partition, no coordinator is needed.
         None if options.has("partition") => {}
         None => {
             settings.insert("group.id".into(), format!("console-consumer-{}", below(rng, 100_000)));
-            // Nobody will use this group again.
+            // The generated group is never reused, so committing is pointless.
             settings.entry("enable.auto.commit".into()).or_insert_with(|| "false".into());
         }
     }

@@ -1,4 +1,4 @@
-//! `kafka-console-producer` (`ConsoleProducer.java`): each line of standard input is a record.
+//! `kafka-console-producer` (`ConsoleProducer.java`): sends each line of standard input as a record.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
@@ -29,7 +29,7 @@ const LINE_READER: &str = "org.apache.kafka.tools.LineMessageReader";
 
 const OPTIONS: Help = Help(super::help::CONSOLE_PRODUCER);
 
-/// Settings of the producer with the option that gives each, and the tool's default.
+/// Producer settings, each with the option that sets it and the tool's default.
 const MERGED: [(&str, &str, &str); 11] = [
     ("linger.ms", "timeout", "1000"),
     ("acks", "request-required-acks", "-1"),
@@ -44,14 +44,13 @@ const MERGED: [(&str, &str, &str); 11] = [
     ("max.block.ms", "max-block-ms", "60000"),
 ];
 
-/// Options that cannot go together, of which the second is the older.
+/// Pairs of option and deprecated predecessor, which are mutually exclusive.
 const RENAMED: [(&str, &str); 3] = [
     ("command-property", "producer-property"),
     ("command-config", "producer.config"),
     ("reader-property", "property"),
 ];
 
-/// The tool at work.
 #[derive(Clone)]
 pub(super) struct ConsoleProducer {
     producer: Producer,
@@ -59,20 +58,20 @@ pub(super) struct ConsoleProducer {
     index: Option<TopicIndex>,
     reader: LineReader,
     sync: bool,
-    /// Bytes behind the last whole line.
+    /// Input after the last complete line.
     partial: Vec<u8>,
     lines: VecDeque<Vec<u8>>,
     ended: bool,
-    /// The record that `send` blocks on.
+    /// The record on which `send` is blocked.
     blocked: Option<(LineRecord, Made)>,
-    /// Records that have no outcome yet, by number: the sizes of key and value.
+    /// Key and value sizes of the records without a result yet, by record number.
     sent: BTreeMap<u64, (Option<usize>, Option<usize>)>,
     next: u64,
-    /// It closes, to exit with this.
+    /// The exit code, once the producer is closing.
     closing: Option<i32>,
 }
 
-/// What `main` says of an exception: `printStackTrace`, or only the message if the options are wrong.
+/// Prints an exception as `main` does: only the message for invalid options, otherwise `printStackTrace`.
 fn tell(exception: &Exception, terminal: &mut Terminal<'_>) {
     if exception.class.starts_with("joptsimple.") {
         terminal.complain(exception.message_text());
@@ -81,7 +80,7 @@ fn tell(exception: &Exception, terminal: &mut Terminal<'_>) {
     }
 }
 
-/// `key=value` arguments.
+/// Parses `key=value` arguments.
 pub(super) fn key_values<'a>(arguments: impl Iterator<Item = &'a str>) -> Settings {
     let pairs = arguments.map(|argument| argument.split_once('=').unwrap_or((argument, "")));
     pairs.map(|(key, value)| (key.to_string(), value.to_string())).collect()
@@ -112,7 +111,7 @@ impl running::Work for ConsoleProducer {
             _ => {}
         }
         self.tell_results(now, out);
-        // What becomes known by sending may be an outcome that the next record waits for.
+        // Sending can produce a result immediately, which may unblock the next record.
         loop {
             self.send_lines(now, out);
             let before = self.sent.len();
@@ -125,7 +124,7 @@ impl running::Work for ConsoleProducer {
         self.tell_results(now, out);
     }
 
-    /// Java reads no line before it has sent the last.
+    /// Java does not read a line until it has sent the previous one.
     fn takes_input(&self) -> bool {
         self.lines.is_empty()
     }
@@ -244,7 +243,7 @@ impl ConsoleProducer {
         }
     }
 
-    /// The next line as a record; at the end of input, or at a line that cannot be read, the producer closes.
+    /// Parses the next line into a record. Closes the producer at the end of input or on an invalid line.
     fn next_record(&mut self, now: Now, out: &mut Outputs) -> Option<(LineRecord, Made)> {
         let Some(line) = self.lines.pop_front() else {
             if self.ended && (!self.sync || self.sent.is_empty()) {
@@ -268,12 +267,12 @@ impl ConsoleProducer {
         }
     }
 
-    /// `ErrorLoggingCallback`, or with `--sync` the exception of `get`.
+    /// Reports failed records like `ErrorLoggingCallback`, or with `--sync` like the exception from `get`.
     fn tell_results(&mut self, now: Now, out: &mut Outputs) {
         Terminal { now, out }.log_warnings(&mut self.producer);
         for result in self.producer.take_results() {
             for made in result.records.iter() {
-                let sizes = self.sent.remove(&made.number).expect("every record has one outcome");
+                let sizes = self.sent.remove(&made.number).expect("every sent record gets exactly one result");
                 if let Err((error, _)) = &result.result {
                     self.tell_failure(now, sizes, error, out);
                 }

@@ -1,4 +1,5 @@
-//! `kafka-consumer-perf-test` (`ConsumerPerformance.java`): reads so many records as a member of a group, and measures.
+//! `kafka-consumer-perf-test` (`ConsumerPerformance.java`): reads a number of records as a group member and
+//! measures throughput.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -24,7 +25,7 @@ const ABOUT: &str = "This tool is used to verify the consumer performance.";
 
 const OPTIONS: Help = Help(super::help::CONSUMER_PERF_TEST);
 
-/// The columns behind the times.
+/// Header columns after the time columns.
 const HEADER: &str = "data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec, rebalance.time.ms, fetch.time.ms, \
                       fetch.MB.sec, fetch.nMsg.sec";
 
@@ -33,7 +34,6 @@ const METRICS: &str = "consumer-fetch-manager-metrics";
 const RECORDS: &str = "records-consumed";
 const BYTES: &str = "bytes-consumed";
 
-/// So many records and bytes.
 #[derive(Clone, Copy, Debug, Default)]
 struct Amount {
     records: u64,
@@ -59,18 +59,18 @@ pub(super) struct ConsumerPerf {
     detailed: bool,
     interval_ms: i64,
     start: Now,
-    /// Since when it has no partitions, if it has none.
+    /// Wall-clock time since which the consumer has had no partitions; `None` while it has some.
     joining_since: Option<i64>,
-    /// How long it was without partitions, in all and since the last report.
+    /// Time spent without partitions: in total, and since the last report.
     joining_ms: i64,
     joining_ms_in_round: i64,
     last_record: Now,
     read: Amount,
-    /// The wall clock of the last report, and what had been read.
+    /// Wall-clock time of the last report, and the amount read until then.
     reported: (i64, Amount),
-    /// If metrics are to be printed.
+    /// Present with `--print-metrics`.
     meter: Option<Meter>,
-    /// When it has read all, or was told to stop.
+    /// The exit code, once the consumer is closing.
     ended: Option<i32>,
 }
 
@@ -180,12 +180,12 @@ impl ConsumerPerf {
         })
     }
 
-    /// When it has waited for too long.
+    /// Returns the time at which `--timeout` expires unless another record arrives.
     fn late_at(&self) -> Instant {
         self.last_record.mono + Nanos::from_millis(u64::try_from(self.timeout_ms).unwrap_or(0))
     }
 
-    /// What the tool's listener of rebalances measures.
+    /// Tracks the time spent without partitions, like the Java tool's rebalance listener.
     fn note_partitions(&mut self, now: Now) {
         match (self.consumer.assignment().next().is_some(), self.joining_since) {
             (true, Some(since)) => {
@@ -200,7 +200,7 @@ impl ConsumerPerf {
 
     fn poll(&mut self, now: Now, codecs: &dyn Codecs, out: &mut Outputs) {
         self.note_partitions(now);
-        // It is in `poll` for good: what is returned is counted at once.
+        // The tool is always inside `poll`, so records are counted as soon as they arrive.
         self.consumer.begin_poll(now, out);
         let mut read = self.read;
         let mut due = now.wall_ms - self.reported.0 >= self.interval_ms;
@@ -208,7 +208,7 @@ impl ConsumerPerf {
         let polled = self.consumer.poll(codecs, out, &mut |_, record| {
             read.records += 1;
             read.bytes += (record.key.map_or(0, <[u8]>::len) + record.value.map_or(0, <[u8]>::len)) as u64;
-            // Java's tool looks at its clock at every record, but asks it only once a poll.
+            // Java's tool checks the interval at every record, but reads the clock only once per poll.
             if core::mem::take(&mut due) {
                 report = Some(read);
             }
@@ -252,7 +252,7 @@ impl ConsumerPerf {
         }
     }
 
-    /// A row of `--show-detailed-stats`, or the beginning of another interval without one.
+    /// Starts a new reporting interval, printing a row if `--show-detailed-stats` is set.
     fn progress(&mut self, now: Now, read: Amount, out: &mut Outputs) {
         let joining_ms = core::mem::take(&mut self.joining_ms_in_round);
         let (since, before) = core::mem::replace(&mut self.reported, (now.wall_ms, read));
@@ -297,7 +297,7 @@ impl ConsumerPerf {
     }
 }
 
-/// `%.4f`.
+/// Formats like Java's `%.4f`.
 fn java_decimal(value: f64) -> String {
     match value.is_infinite() {
         true => "Infinity".into(),
@@ -335,7 +335,7 @@ fn settings(spec: &CommandSpec, options: &Options, rng: &mut Rng) -> Ran<Setting
     let reset = if options.has("from-latest") { "latest" } else { "earliest" };
     let buffer = options.number::<i32>("socket-buffer-size")?.unwrap_or(2_097_152);
     if buffer < -1 {
-        // No socket has buffers here, so nobody else looks at it.
+        // Socket buffers are not modelled, so the consumer's config does not validate this setting.
         let class = "org.apache.kafka.common.config.ConfigException";
         let text = format!(
             "Invalid value {buffer} for configuration receive.buffer.bytes: Value must be at least -1"
@@ -364,8 +364,7 @@ fn subscription(options: &Options) -> Result<Subscription, Exception> {
     }
 }
 
-/// A `java.text.SimpleDateFormat` in UTC: the letters that have to do with eras, weeks and days of the year are not
-/// known.
+/// A `java.text.SimpleDateFormat` in UTC. Pattern letters for eras, weeks and day of year are not supported.
 #[derive(Clone, Debug)]
 struct DateFormat {
     pattern: String,
@@ -389,7 +388,7 @@ impl DateFormat {
         let mut text = String::new();
         let (mut rest, mut quoted) = (self.pattern.as_str(), false);
         while let Some(letter) = rest.chars().next() {
-            // Two quotes are one, wherever they stand.
+            // Two quotes produce one, inside or outside quoted text.
             if let Some(behind) = rest.strip_prefix("''") {
                 text.push('\'');
                 rest = behind;
@@ -412,7 +411,7 @@ impl DateFormat {
     }
 }
 
-/// So many of the same letter.
+/// Formats the field for a run of `count` identical pattern letters.
 fn field(letter: char, count: usize, wall_ms: i64) -> String {
     const MONTHS: [&str; 12] = [
         "January",

@@ -1,4 +1,4 @@
-//! `kafka-delete-records` (`DeleteRecordsCommand.java`): deletes what lies before given offsets.
+//! `kafka-delete-records` (`DeleteRecordsCommand.java`): deletes the records before given offsets.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -42,7 +42,8 @@ pub(super) fn run(s: &mut Session<'_>) -> Ran {
     Ok(())
 }
 
-/// What Kafka's admin client logs when a broker refuses for good (`DeleteRecordsHandler.handlePartitionError`).
+/// Logs a non-retriable partition error as Kafka's admin client does
+/// (`DeleteRecordsHandler.handlePartitionError`).
 fn log_refusal(s: &mut Session<'_>, partition: &TopicPartition, code: ErrorCode) {
     if code.retriable() {
         return;
@@ -60,17 +61,17 @@ pub(super) fn bad_data(text: impl Into<String>) -> Exception {
     Exception::new("org.apache.kafka.tools.AdminOperationException", text)
 }
 
-/// What Jackson throws when the shape is not what was expected.
+/// Builds the exception that Jackson throws for JSON of the wrong shape.
 pub(super) fn malformed(text: impl Into<String>) -> Exception {
     Exception::new("com.fasterxml.jackson.databind.JsonMappingException", text)
 }
 
-/// A field that has to be there.
+/// Returns a required field.
 pub(super) fn field<'a>(object: &'a Value, name: &str) -> Result<&'a Value, Exception> {
     object.get(name).ok_or_else(|| malformed(format!("No such field exists: `{name}`")))
 }
 
-/// The version that a file says it has, which must be the only one that there is.
+/// Checks the file's `version` field. Only version 1 exists, and it is the default.
 pub(super) fn check_version(json: &Value) -> Result<(), Exception> {
     match json.get("version").map_or(Some(1), json::integer) {
         Some(1) => Ok(()),

@@ -1,4 +1,4 @@
-//! `kafka-dump-log` as a command: over the files that the process was given.
+//! Runs `kafka-dump-log` as a command, on the files given to the process.
 
 use super::dump_log;
 use super::session::{Console, Ran, Session, Stop};

@@ -1,7 +1,8 @@
-//! `kafka-e2e-latency` (`EndToEndLatency.java`, KIP-1172): sends one record at a time, reads it back, and tells how long
-//! that takes.
+//! `kafka-e2e-latency` (`EndToEndLatency.java`, KIP-1172): sends one record at a time, reads it back, and
+//! reports the round-trip time.
 //!
-//! Time is the world's: in a simulated cluster a latency is what its links and disks take, to the nanosecond.
+//! The clock is the driver's, so in a simulated cluster the latency is exactly that of the simulated links
+//! and disks.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -37,7 +38,7 @@ const OPTIONS: Help = Help(super::help::E2E_LATENCY);
 
 const REQUIRED: [&str; 5] = ["bootstrap-server", "topic", "num-records", "producer-acks", "record-size"];
 
-/// What the command line asks for.
+/// The parsed options.
 #[derive(Clone)]
 struct Plan {
     bootstrap: Vec<Endpoint>,
@@ -48,54 +49,52 @@ struct Plan {
     key_size: usize,
     headers: usize,
     header_key_size: usize,
-    /// `None`: null.
+    /// `None` for a null header value.
     header_size: Option<usize>,
     settings: Settings,
 }
 
-/// Where the tool is.
+/// The Java call that the tool is waiting in.
 #[derive(Clone)]
 enum Doing {
     /// `listTopics`.
     Listing,
-    /// `createTopics`, because there is no such topic.
+    /// `createTopics`, if the topic does not exist.
     Creating,
-    /// `partitionsFor`, and then the position of each.
+    /// `partitionsFor`, then the position of each partition.
     Positions,
     /// `send(…).get()`.
     Sending { sent: Sent },
     /// `poll`.
     Polling { sent: Sent, until: Instant },
-    /// `commitSync`, after which it ends, perhaps with an exception.
+    /// `commitSync`, after which the tool ends, with `failure` if there is one.
     Committing { failure: Option<Exception> },
     /// `close` of both clients.
     Closing { code: i32 },
 }
 
-/// A record on its way.
+/// The record in flight.
 #[derive(Clone)]
 struct Sent {
     begin: Instant,
     key: Vec<u8>,
     value: Vec<u8>,
     headers: Vec<(String, Option<Vec<u8>>)>,
-    /// The producer has taken it.
+    /// True once the producer has accepted the record.
     taken: bool,
 }
 
-/// A record that was read.
 struct Read {
     key: Option<Vec<u8>>,
     value: Option<Vec<u8>>,
     headers: Vec<(String, Option<Vec<u8>>)>,
 }
 
-/// The tool at work.
 #[derive(Clone)]
 pub(super) struct EndToEndLatency {
     plan: Plan,
     doing: Doing,
-    /// It ends with this, and waits for nothing.
+    /// Exit code of an immediate exit, which does not wait for the clients to close.
     gave_up: Option<i32>,
     admin: Admin,
     consumer: Consumer,
@@ -103,7 +102,7 @@ pub(super) struct EndToEndLatency {
     topic: TopicIndex,
     random: Random,
     latencies: Vec<u64>,
-    /// The sum in nanoseconds.
+    /// Sum of all latencies, in nanoseconds.
     total: u64,
 }
 
@@ -141,7 +140,7 @@ impl running::Work for EndToEndLatency {
         }
     }
 
-    /// Both clients are closed, or it does not wait for that.
+    /// Returns the exit code once both clients are closed, or immediately after an abort.
     fn ended(&self) -> Option<i32> {
         match self.doing {
             _ if self.gave_up.is_some() => self.gave_up,
@@ -209,7 +208,8 @@ impl EndToEndLatency {
         Ok(work)
     }
 
-    /// A consumer does what it does while its application is in a call of it.
+    /// True if the consumer is driven. As in Java, it only makes progress while the application is inside one
+    /// of its calls.
     fn consumer_runs(&self) -> bool {
         !matches!(self.doing, Doing::Listing | Doing::Creating | Doing::Sending { .. })
     }
@@ -231,14 +231,14 @@ impl EndToEndLatency {
             if self.consumer_runs() {
                 self.consumer.drive(now, out);
             }
-            // Driving a client may have ended what is waited for.
+            // Driving a client may have completed the awaited operation.
             if !went_on && !self.is_due() {
                 return Ok(());
             }
         }
     }
 
-    /// Whether a step would go on, which driving the clients may bring about.
+    /// True if the awaited result is available, which can change by driving the clients.
     fn is_due(&self) -> bool {
         match &self.doing {
             Doing::Polling { .. } => self.consumer.has_records(),
@@ -247,7 +247,7 @@ impl EndToEndLatency {
         }
     }
 
-    /// Goes one step further, if what is waited for has come.
+    /// Advances the state machine if the awaited result is available. Returns true if it advanced.
     fn step(&mut self, now: Now, codecs: &dyn Codecs, out: &mut Outputs) -> Ran<bool> {
         match self.doing.clone() {
             Doing::Listing | Doing::Creating => self.take_topics(now, out),
@@ -290,7 +290,7 @@ impl EndToEndLatency {
         Ok(true)
     }
 
-    /// Reads all partitions from their ends on.
+    /// Assigns all partitions at their log end. Returns true once all positions are known.
     fn find_positions(&mut self, now: Now) -> bool {
         let metadata = self.consumer.metadata();
         let Some(index) = metadata.topic_named(&self.plan.topic) else { return false };
@@ -332,7 +332,7 @@ impl EndToEndLatency {
                 headers: &headers,
                 made: Made { number: self.latencies.len() as u64, at: now.mono },
             };
-            // A record that is refused has a result, too; one that blocks is handed over again.
+            // A rejected record still gets a result; a blocked one is sent again.
             sent.taken = !matches!(
                 self.producer.send(now, self.topic, &record, out),
                 Err(crate::producer::SendError::Blocked)
@@ -425,12 +425,13 @@ impl EndToEndLatency {
     }
 }
 
-/// A consumer without a `client.id` names itself by its group.
+/// Returns the default `client.id`, which a consumer derives from its group id.
 fn own_client_id(prefix: &str, wall_ms: i64) -> String {
     format!("{prefix}-{wall_ms}-1")
 }
 
-/// The consumer that Kafka's tool asks says it in other words than an admin client.
+/// Converts a listing error. Kafka's tool lists topics through a consumer, whose timeout message differs from
+/// the admin client's.
 fn listing_failed(error: crate::error::ClientError) -> Exception {
     let class = "org.apache.kafka.common.errors.TimeoutException";
     match error.class {
@@ -439,12 +440,12 @@ fn listing_failed(error: crate::error::ClientError) -> Exception {
     }
 }
 
-/// One letter, so many times.
+/// Returns one random letter repeated `length` times.
 fn random_bytes(random: &mut Random, length: usize) -> Vec<u8> {
     vec![b'A' + random.below(26) as u8; length]
 }
 
-/// What is wrong with what was read.
+/// Checks that exactly the sent record was read back.
 fn validate(sent: &Sent, read: &[Read]) -> Result<(), String> {
     let Some(first) = read.first() else {
         let ms = POLL_TIMEOUT.as_millis();
@@ -530,7 +531,7 @@ fn plan(spec: &CommandSpec, terminal: &mut Terminal<'_>) -> Ran<Plan> {
     let header_key_size = number("record-header-key-size", 0, "non-negative integer")?;
     let header_size = number("record-header-size", -1, "non-negative integer or -1 for null header value")?;
     let headers = number("num-headers", 0, "non-negative integer")?;
-    // An empty header is an object too.
+    // Even an empty header takes heap space.
     let of_headers = headers.saturating_mul(32 + header_key_size + header_size);
     Exception::unless_in_heap(of_headers.saturating_add(key_size + value_size))?;
     let settings = spec.settings(options.value("command-config")?)?;
@@ -551,7 +552,7 @@ fn plan(spec: &CommandSpec, terminal: &mut Terminal<'_>) -> Ran<Plan> {
     })
 }
 
-/// Turns arguments without names, the way before 4.2, into those with names.
+/// Converts positional arguments, the syntax before Kafka 4.2, into named ones.
 fn named(words: &[String], terminal: &mut Terminal<'_>) -> Ran<Vec<String>> {
     let is_named = |word: &String| word.strip_prefix("--").is_some_and(|name| REQUIRED.contains(&name));
     if words.is_empty() || words.iter().any(is_named) {

@@ -1,4 +1,4 @@
-//! `kafka-features` (`FeatureCommand.java`, `MetadataVersion.java`): levels of features, finalized and supported.
+//! `kafka-features` (`FeatureCommand.java`, `MetadataVersion.java`): describes and changes feature levels.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -12,7 +12,8 @@ use crate::admin::UpgradeType;
 
 const METADATA_VERSION: &str = "metadata.version";
 
-/// The level of the oldest metadata version that 4.x knows; those of [`RELEASES`] follow it without a gap.
+/// Level of the oldest metadata version that Kafka 4.x supports. [`RELEASES`] has consecutive levels starting
+/// here.
 const OLDEST: i16 = 7;
 
 /// The metadata versions of Kafka 4.3, from 3.3-IV3 on.
@@ -25,9 +26,9 @@ const RELEASES: [&str; 24] = [
 /// A level of a feature.
 struct Level {
     level: i16,
-    /// The metadata version from which on new clusters have it.
+    /// First metadata version at which new clusters start with this level.
     bootstrap: &'static str,
-    /// The metadata version that it needs.
+    /// Minimum metadata version that this level requires.
     needs: Option<&'static str>,
 }
 
@@ -35,7 +36,7 @@ const fn level(level: i16, bootstrap: &'static str, needs: Option<&'static str>)
     Level { level, bootstrap, needs }
 }
 
-/// The other features, in the order in which the tool names them.
+/// All features except `metadata.version`, in the order in which the tool prints them.
 const FEATURES: [(&str, &[Level]); 6] = [
     ("kraft.version", &[level(1, "3.9-IV0", None)]),
     ("transaction.version", &[level(1, "4.0-IV2", None), level(2, "4.0-IV2", None)]),
@@ -45,7 +46,7 @@ const FEATURES: [(&str, &[Level]); 6] = [
     ("streams.version", &[level(1, "4.2-IV1", Some("4.2-IV1"))]),
 ];
 
-/// Where the cluster is: one of these.
+/// Mutually exclusive options that locate the cluster.
 const CLUSTERS: [&str; 2] = ["--bootstrap-server", "--bootstrap-controller"];
 
 const TOOL: Parser = Parser {
@@ -55,7 +56,8 @@ const TOOL: Parser = Parser {
         arg("--bootstrap-controller", None),
         arg("--command-config", None),
     ],
-    // What tells of this version of Kafka needs no cluster, so the others ask for one themselves.
+    // `version-mapping` and `feature-dependencies` need no cluster, so the other subcommands check for one
+    // themselves.
     one_of: &[],
     usage: "kafka-features [-h] [--command-config COMMAND_CONFIG]
                       (--bootstrap-server BOOTSTRAP_SERVER |
@@ -116,7 +118,7 @@ pub(super) fn run(s: &mut Session<'_>) -> Ran {
     })
 }
 
-/// The tool has words of its own for a command line that it cannot read.
+/// Reports a parse error in this tool's own format, which differs from argparse4j's.
 fn refused(s: &mut Session<'_>, unread: Unread) -> Stop {
     match unread {
         Unread::Error { why, .. } => misused(s, &why),
@@ -185,12 +187,12 @@ fn terse(text: impl Into<String>) -> Exception {
 
 // --- metadata versions
 
-/// `4.3-IV0`, of its level.
+/// Returns the name of a metadata version level, such as `4.3-IV0`.
 fn release_of(level: i16) -> Option<&'static str> {
     RELEASES.get(usize::try_from(level - OLDEST).ok()?).copied()
 }
 
-/// The level of `4.3-IV0`, of `4.3`, which is the last of 4.3, and of `4.3.1`, which is the same.
+/// Parses a metadata version. `4.3` and `4.3.1` both mean the latest `4.3-IVn`.
 fn level_of(release: &str) -> Option<i16> {
     let at = RELEASES.iter().position(|known| *known == release).or_else(|| {
         let mut parts = release.split('.');
@@ -201,7 +203,7 @@ fn level_of(release: &str) -> Option<i16> {
     Some(OLDEST + at as i16)
 }
 
-/// The level of a feature that a new cluster of this metadata version has.
+/// Returns the level that a feature has in a new cluster of this metadata version.
 fn default_level(levels: &[Level], metadata: i16) -> i16 {
     let had = |level: &&Level| level_of(level.bootstrap).is_some_and(|from| from <= metadata);
     levels.iter().filter(had).map(|level| level.level).max().unwrap_or(0)
@@ -258,7 +260,7 @@ fn change(s: &mut Session<'_>, arguments: &Arguments, op: &str, kind: UpgradeTyp
         add(&mut updates, METADATA_VERSION, level, kind)?;
         for (feature, levels) in FEATURES {
             let level = default_level(levels, level);
-            // Nothing is raised to 0.
+            // An upgrade to level 0 is meaningless.
             if kind != UpgradeType::Upgrade || level > 0 {
                 add(&mut updates, feature, level, kind)?;
             }
@@ -355,7 +357,7 @@ fn dependencies(s: &mut Session<'_>, arguments: &Arguments) -> Ran {
         match known.and_then(|level| level.needs) {
             None => s.line(format!("{name}={number} has no dependencies.")),
             Some(needs) => {
-                let level = level_of(needs).expect("a level needs a version that there is");
+                let level = level_of(needs).expect("every dependency in FEATURES is listed in RELEASES");
                 s.line(format!("{name}={number} requires:\n    {METADATA_VERSION}={level} ({needs})"));
             }
         }

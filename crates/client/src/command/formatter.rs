@@ -1,4 +1,4 @@
-//! Records as text (`DefaultMessageFormatter.java`).
+//! Formats records for the console consumer (`DefaultMessageFormatter.java`).
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -10,12 +10,11 @@ use wire::sorted::SortedMap;
 use super::session::Exception;
 use crate::event::TopicPartition;
 
-/// How bytes become text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Deserializer {
-    /// As they are.
+    /// Writes the bytes unchanged.
     Raw,
-    /// A big-endian number of so many bytes.
+    /// A big-endian integer: its size in bytes, and the name of the Java class.
     Number(usize, &'static str),
 }
 
@@ -49,7 +48,7 @@ impl Deserializer {
     }
 }
 
-/// Which columns are printed, and how.
+/// The enabled columns, and their separators and deserializers.
 #[derive(Clone, Debug)]
 pub(super) struct Formatter {
     timestamp: bool,
@@ -69,13 +68,14 @@ pub(super) struct Formatter {
     silent: bool,
 }
 
-/// The order of `deserializers`.
+/// Indexes into `deserializers`.
 const KEY: usize = 0;
 const VALUE: usize = 1;
 const HEADERS: usize = 2;
 
 impl Formatter {
-    /// From the class's name and its properties, and the deserializers that could not be made.
+    /// Creates a formatter from its class name and properties. Also returns the deserializer classes that
+    /// were not found.
     pub fn new(
         class: &str,
         properties: &SortedMap<String, String>,
@@ -123,7 +123,7 @@ impl Formatter {
         Ok((formatter, unknown))
     }
 
-    /// Writes a record. What was written before an error stays written.
+    /// Appends a record to `text`. On an error, the partial output remains.
     pub fn write(
         &self,
         partition: &TopicPartition,
@@ -162,7 +162,7 @@ impl Formatter {
         Ok(())
     }
 
-    /// A separator, or the end of the line behind the last column.
+    /// Writes the column separator, or the line separator after the last column.
     fn end_column(&self, to_come: &mut usize, text: &mut Vec<u8>) {
         *to_come -= 1;
         let end = if *to_come == 0 { &self.line_separator } else { &self.key_separator };

@@ -30,7 +30,7 @@ pub(super) fn run(s: &mut Session<'_>) -> Ran {
     })
 }
 
-/// An exception that is told without its stack trace.
+/// Class of exceptions that are printed without a stack trace.
 const TERSE: &str = "org.apache.kafka.tools.TerseException";
 
 fn terse(text: impl Into<String>) -> Exception {
@@ -62,7 +62,7 @@ fn execute(s: &mut Session<'_>) -> Ran {
         partitions.iter().map(|partition| (partition.clone(), timestamp)).collect();
     let asked = s.ask(|admin, now| admin.list_offsets(now, wanted, Isolation::ReadUncommitted))?;
     let mut found = result_of!(asked, Offsets);
-    // As text, so that t-10 comes before t-2.
+    // Sorted as text, so t-10 comes before t-2.
     let mut lines: SortedMap<String, String> = SortedMap::new();
     for partition in partitions {
         match found.remove(&partition).expect("every partition has a result") {
@@ -112,7 +112,7 @@ fn timestamp(text: &str) -> Result<i64, Exception> {
     }
 }
 
-/// The partitions of the topics that the filters let through.
+/// Returns the partitions that match the filters.
 fn matching(s: &mut Session<'_>, filters: &[Filter], internal: bool) -> Ran<Vec<TopicPartition>> {
     let asked = s.ask(|admin, now| admin.list_topics(now, internal))?;
     let topics = got(result_of!(asked, Topics))?.into_iter().map(|topic| topic.name);
@@ -122,7 +122,7 @@ fn matching(s: &mut Session<'_>, filters: &[Filter], internal: bool) -> Ran<Vec<
     let mut described = result_of!(asked, TopicDescriptions);
     let mut partitions = Vec::new();
     for name in described_order(described.keys().cloned().collect::<Vec<_>>()) {
-        let topic = got(described.remove(&name).expect("just listed"))?;
+        let topic = got(described.remove(&name).expect("the name is a key of the descriptions"))?;
         for partition in topic.partitions {
             let wanted = |filter: &Filter| {
                 filter.topic.allows(&name, false) && filter.partitions.allow(partition.partition)
@@ -175,7 +175,7 @@ fn filters(options: &Options) -> Result<Vec<Filter>, Exception> {
     Ok([Filter { topic, partitions }].into())
 }
 
-/// `TOPIC`, `TOPIC:1`, `TOPIC:1-`, `TOPIC:1-3`, `:-3` …
+/// Parses a rule: `TOPIC`, `TOPIC:1`, `TOPIC:1-`, `TOPIC:1-3`, `:-3` …
 fn rule(text: &str) -> Result<Filter, Exception> {
     let invalid = || Exception::runtime(terse(format!("Invalid rule specification: {text}")));
     let number = |text: &str, otherwise: i32| match text {

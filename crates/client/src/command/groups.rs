@@ -1,4 +1,4 @@
-//! `kafka-groups` (`GroupsCommand.java`): groups of all kinds.
+//! `kafka-groups` (`GroupsCommand.java`): lists groups of all types.
 
 use alloc::format;
 use alloc::string::String;

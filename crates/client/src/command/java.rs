@@ -1,7 +1,7 @@
 //! What the tools owe to Java: the order in which a `HashMap` is walked, its random numbers, log lines.
 //!
-//! Kafka's tools print several lists in the order of Java's hash maps. That order is a function of the keys, so a
-//! lab's output can be the same here, line by line.
+//! Kafka's tools print several lists in the iteration order of a `HashMap`. That order depends only on the
+//! keys, so a lab's output can match Kafka's line by line.
 
 use alloc::format;
 use alloc::string::String;
@@ -11,7 +11,7 @@ use alloc::vec::Vec;
 use super::session::Exception;
 use crate::event::TopicPartition;
 
-/// `String.hashCode`, over UTF-16 as Java has it.
+/// `String.hashCode`, computed over UTF-16 code units.
 pub(super) fn hash_of_text(text: &str) -> i32 {
     text.encode_utf16().fold(0i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(unit as i32))
 }
@@ -31,8 +31,8 @@ pub(super) fn hash_of_node(host: &str, id: i32, port: i32, rack: Option<&str>) -
         .fold(31i32.wrapping_add(hash_of_text(host)), |hash, part| hash.wrapping_mul(31).wrapping_add(part))
 }
 
-/// The order in which a `java.util.HashMap` that was made with room for `initial` entries gives the keys that were put
-/// into it in this order. (Buckets of more than eight keys become trees in Java, which is left out.)
+/// Returns `keys` in the iteration order of a `java.util.HashMap` with capacity `initial`, filled in the
+/// given order. Java's conversion of buckets with more than eight keys into trees is not reproduced.
 pub(super) fn hash_order<T>(
     initial: usize,
     keys: impl IntoIterator<Item = T>,
@@ -40,7 +40,7 @@ pub(super) fn hash_order<T>(
 ) -> Vec<T> {
     let keys: Vec<T> = keys.into_iter().collect();
     let mut size = initial.next_power_of_two();
-    // Three quarters are the load factor.
+    // The load factor is 0.75.
     while keys.len() * 4 > size * 3 {
         size *= 2;
     }
@@ -53,10 +53,10 @@ pub(super) fn hash_order<T>(
     buckets.into_iter().flatten().collect()
 }
 
-/// The room of a `new HashMap<>()`.
+/// Initial capacity of `new HashMap<>()`.
 pub(super) const DEFAULT_ROOM: usize = 16;
 
-/// `java.util.Random`: the same numbers from the same seed, as its documentation promises.
+/// `java.util.Random`, whose sequence for a given seed is fixed by its specification.
 #[derive(Clone, Debug)]
 pub(super) struct Random(u64);
 
@@ -68,7 +68,7 @@ impl Random {
         Random((seed as u64 ^ Random::MULTIPLIER) & Random::MASK)
     }
 
-    /// 31 bits.
+    /// Returns 31 random bits.
     fn next(&mut self) -> i32 {
         self.0 = self.0.wrapping_mul(Random::MULTIPLIER).wrapping_add(0xB) & Random::MASK;
         (self.0 >> 17) as i32
@@ -82,7 +82,7 @@ impl Random {
         loop {
             let bits = self.next();
             let value = bits % bound;
-            // What is above the last multiple of the bound is drawn again.
+            // Reject values above the last multiple of the bound.
             if bits.wrapping_sub(value).wrapping_add(bound - 1) >= 0 {
                 return value;
             }
@@ -90,7 +90,7 @@ impl Random {
     }
 }
 
-/// What `Pattern.compile` throws of an expression that is none.
+/// Builds the exception that `Pattern.compile` throws for an invalid expression.
 pub(super) fn pattern_syntax(expression: &str) -> Exception {
     let length = expression.chars().count();
     let (open, closed) = (expression.matches('(').count(), expression.matches(')').count());
@@ -107,20 +107,21 @@ pub(super) fn pattern_syntax(expression: &str) -> Exception {
         _ => ("Illegal/unsupported construct".into(), length),
     };
     let mut text: String = format!("{reason} near index {at}\n{expression}");
-    // The place is marked where it is within the expression.
+    // A caret marks the position if it is inside the expression.
     if at < length {
         text.push_str(&format!("\n{}^", " ".repeat(at)));
     }
     Exception::new("java.util.regex.PatternSyntaxException", text)
 }
 
-/// The order in which the result of `describeTopics` is walked: a map of futures by topic became one of descriptions.
+/// Returns topic names in the iteration order of Java's `describeTopics` result, which copies a map of
+/// futures into a map of descriptions.
 pub(super) fn described_order(names: impl IntoIterator<Item = String>) -> Vec<String> {
     let futures = hash_order(DEFAULT_ROOM, names, |name| hash_of_text(name));
     hash_order(futures.len(), futures, |name| hash_of_text(name))
 }
 
-/// `2026-01-01 00:00:00,000`: log4j's date of a wall clock, in UTC.
+/// Formats a wall-clock time as log4j does, in UTC: `2026-01-01 00:00:00,000`.
 pub(super) fn log_time(wall_ms: i64) -> String {
     let (days, ms) = (wall_ms.div_euclid(86_400_000), wall_ms.rem_euclid(86_400_000));
     let (year, month, day) = civil_date(days);
@@ -128,11 +129,11 @@ pub(super) fn log_time(wall_ms: i64) -> String {
     format!("{year:04}-{month:02}-{day:02} {hour:02}:{minute:02}:{second:02},{:03}", ms % 1000)
 }
 
-/// The wall clock of `YYYY-MM-DDTHH:mm:ss.SSS`, with `Z` or an offset such as `+0100` behind it, in UTC without
-/// (`Utils.getDateTime`).
+/// Parses `YYYY-MM-DDTHH:mm:ss.SSS` into epoch milliseconds (`Utils.getDateTime`). `Z` or an offset such as
+/// `+0100` may follow; the default is UTC.
 pub(super) fn wall_ms_of(text: &str) -> Option<i64> {
     let (date, time) = text.split_once('T')?;
-    // Small enough for any sum of them to be a time.
+    // The limit keeps the arithmetic below from overflowing.
     let number = |part: &str| part.parse::<i64>().ok().filter(|n| (0..100_000_000).contains(n));
     let mut date = date.splitn(3, '-').map(number);
     let (year, month, day) = (date.next()??, date.next()??, date.next()??);
@@ -182,7 +183,8 @@ fn civil_date(days: i64) -> (i64, i64, i64) {
     (year_of_era + era * 400 + i64::from(month <= 2), month, day)
 }
 
-/// A table as `ToolsUtils.prettyPrintTable` prints it: columns as wide as their widest cell, a TAB after each.
+/// Formats a table like `ToolsUtils.prettyPrintTable`: columns as wide as their widest cell, with a TAB after
+/// each.
 pub(super) fn table(header: &[&str], rows: &[Vec<String>]) -> String {
     let mut widths: Vec<usize> = header.iter().map(|title| title.chars().count()).collect();
     for row in rows {
@@ -215,7 +217,7 @@ mod tests {
         let mut random = Random::new(0);
         let text: String = (0..40).map(|_| char::from(b'A' + random.below(26) as u8)).collect();
         assert_eq!(text, "SSXVNJHPDQDXVCRASTVYBCWVMGNYKRXVZXKGXTSP");
-        // A bound so large that numbers are drawn again, and a power of two.
+        // A bound large enough to cause rejections, and a power of two.
         let mut random = Random::new(-7);
         let numbers: Vec<i32> = (0..5).map(|_| random.below(1 << 30 | 12345)).collect();
         assert_eq!(numbers, [577_934_662, 314_447_087, 677_675_436, 184_135_245, 425_474_944]);
@@ -235,7 +237,7 @@ mod tests {
 
     #[test]
     fn partitions_are_walked_as_java_walks_them() {
-        // As captured from an election of these.
+        // Order captured from a leader election for these partitions.
         let captured = [
             ("__consumer_offsets", 15),
             ("__consumer_offsets", 48),

@@ -148,7 +148,7 @@ fn tell(s: &mut Session<'_>, kind: ElectionType, results: crate::admin::Each<Top
         ElectionType::Preferred => "PREFERRED",
         ElectionType::Unclean => "UNCLEAN",
     };
-    // Java sorts the results into a set of each kind.
+    // Java collects the partitions of each outcome in a `HashSet`.
     let select = |wanted: fn(&Result<(), ClientError>) -> bool| {
         let chosen =
             results.iter().filter(|(_, result)| wanted(result)).map(|(partition, _)| partition.clone());
@@ -173,7 +173,7 @@ fn tell(s: &mut Session<'_>, kind: ElectionType, results: crate::admin::Each<Top
     }
     let mut exception = failed(format!("{} replica(s) could not be elected", unable.len()));
     for partition in unable {
-        let error = results[&partition].clone().expect_err("it was not elected");
+        let error = results[&partition].clone().expect_err("only partitions with an error were selected");
         let cause = Exception::from(error);
         s.line(format!(
             "Error completing leader election ({kind}) for partition: {partition}: {}",

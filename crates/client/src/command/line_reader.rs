@@ -1,4 +1,4 @@
-//! The lines of standard input as records (`LineMessageReader.java`).
+//! Parses lines of standard input into records (`LineMessageReader.java`).
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -8,10 +8,10 @@ use wire::sorted::SortedMap;
 
 use super::session::Exception;
 
-/// Headers in their order; a value may be null.
+/// Headers in order; a value may be null.
 type HeaderList = Vec<(String, Option<Vec<u8>>)>;
 
-/// What a line says.
+/// The record parsed from one line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct LineRecord {
     pub key: Option<Vec<u8>>,
@@ -19,7 +19,7 @@ pub(super) struct LineRecord {
     pub headers: HeaderList,
 }
 
-/// How lines are read.
+/// Line format settings, and the current line number.
 #[derive(Clone, Debug)]
 pub(super) struct LineReader {
     parse_key: bool,
@@ -38,7 +38,7 @@ fn kafka(text: impl Into<String>) -> Exception {
 }
 
 impl LineReader {
-    /// From the reader's properties.
+    /// Creates a reader from `--reader-property` settings.
     pub fn new(properties: &SortedMap<String, String>) -> Result<LineReader, Exception> {
         let flag = |name: &str| properties.get(name).is_some_and(|v| v.trim().eq_ignore_ascii_case("true"));
         let text = |name: &str, default: &str| {
@@ -82,7 +82,7 @@ impl LineReader {
         }
     }
 
-    /// The record of the next line.
+    /// Parses the next line.
     pub fn read(&mut self, line: &str) -> Result<LineRecord, Exception> {
         self.line += 1;
         let (headers, rest) =
@@ -95,7 +95,7 @@ impl LineReader {
         Ok(LineRecord { key: key.and_then(|key| self.bytes(key)), value: self.bytes(value), headers })
     }
 
-    /// What stands before a separator, and what behind it.
+    /// Splits `rest` at the first `separator` if `enabled`. Returns the field before it and the remainder.
     fn part<'a>(
         &self,
         wanted: bool,

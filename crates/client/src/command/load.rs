@@ -1,5 +1,5 @@
-//! `kafka-verifiable-producer` (`VerifiableProducer.java`): makes records and tells what became of each as a line of
-//! JSON. And what the tools of its manner have in common.
+//! `kafka-verifiable-producer` (`VerifiableProducer.java`): sends records and prints the result of each as a
+//! line of JSON. Also holds helpers shared with the other argparse4j tools that have no subcommands.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -21,11 +21,11 @@ use crate::metadata::TopicIndex;
 use crate::net::sooner;
 use crate::producer::{NewRecord, Producer, SendError, SendResult};
 
-/// How many records are made without letting time pass.
+/// Maximum number of records created before time must advance.
 const BURST: u64 = 500;
 
 const TOOL: Parser = Parser { name: "", args: &[], one_of: &[], usage: "" };
-/// The only command, which no command line names.
+/// Name of the implicit subcommand of a tool that has none.
 pub(super) const ONLY: &str = "only";
 
 const PROGRAM: &str = "verifiable-producer";
@@ -55,23 +55,23 @@ const VERIFIABLE: &[Parser] = &[Parser {
                            (--bootstrap-server HOST1:PORT1[,HOST2:PORT2[...]])",
 }];
 
-/// Why the tool does not begin.
+/// The reason that a tool does not start.
 pub(super) enum Wrong {
-    /// There was not a single word: the help is told, and all is well.
+    /// There were no arguments: prints the usage and exits with 0.
     Usage(String),
     Arguments(Unread),
     Thrown(Exception),
 }
 
 impl Wrong {
-    /// Says so, and gives the exit status.
+    /// Prints the error and returns the exit code.
     pub fn tell(self, terminal: &mut Terminal<'_>) -> i32 {
         match self {
             Wrong::Usage(text) => {
                 terminal.print(text);
                 0
             }
-            // To argparse4j that is an exception, and these tools exit alike for all of them.
+            // argparse4j signals `--help` with an exception, and these tools exit with 1 on any exception.
             Wrong::Arguments(Unread::Help(text)) => {
                 terminal.print(text);
                 1
@@ -101,7 +101,7 @@ impl From<Exception> for Wrong {
     }
 }
 
-/// What argparse4j says of a value that is no number of this class.
+/// Returns argparse4j's message for a value that is not a number of type `class`.
 pub(super) fn not_a_number(name: &str, text: &str, class: &str) -> String {
     format!("argument {name}: could not convert '{text}' to {class} (For input string: \"{text}\")")
 }
@@ -110,12 +110,12 @@ fn unread(text: &str) -> Unread {
     misused(PROGRAM, VERIFIABLE, text)
 }
 
-/// What argparse4j says of a command line that makes no sense.
+/// Builds argparse4j's error for an invalid command line.
 pub(super) fn misused(program: &str, parsers: &[Parser], text: &str) -> Unread {
     arguments::misused(program, parsers[0].usage, text)
 }
 
-/// The arguments of a tool that has no commands.
+/// Parses the arguments of a tool without subcommands.
 pub(super) fn arguments_of_tool(
     program: &str,
     parsers: &'static [Parser],
@@ -124,7 +124,7 @@ pub(super) fn arguments_of_tool(
 ) -> Result<Arguments, Unread> {
     let mut words = alloc::vec![ONLY.to_string()];
     let mut properties: Option<String> = None;
-    // An option for properties takes all words up to the next option.
+    // A properties option consumes all words up to the next option.
     for word in spec.words.iter().skip(1) {
         if word.starts_with("--") {
             let many = ["--producer-props", "--command-property"].contains(&word.as_str());
@@ -133,7 +133,7 @@ pub(super) fn arguments_of_tool(
                 continue;
             }
         }
-        // `--throughput -1`: a negative number is no option.
+        // A negative number is a value, not an option: `--throughput -1`.
         if word.starts_with('-') && word.parse::<f64>().is_ok_and(f64::is_finite) {
             if let Some(option) = words.last_mut() {
                 option.push_str(&format!("={word}"));
@@ -169,14 +169,14 @@ fn settings_of(spec: &CommandSpec, arguments: &Arguments) -> Result<(Settings, V
     Ok((settings, endpoints))
 }
 
-/// A line of JSON, with the time and a name before its fields.
+/// Prints an event as a line of JSON: timestamp, name, then `fields`.
 pub(super) fn tell(now: Now, name: &str, fields: &str, out: &mut Outputs) {
     let separator = if fields.is_empty() { "" } else { "," };
     let line = format!("{{\"timestamp\":{},\"name\":\"{name}\"{separator}{fields}}}", now.wall_ms);
     Terminal { now, out }.line(line);
 }
 
-/// A JSON string.
+/// Quotes and escapes a JSON string.
 pub(super) fn quoted(text: &str) -> String {
     let mut quoted = String::from("\"");
     for c in text.chars() {
@@ -199,20 +199,20 @@ pub(super) struct Load {
     topic: TopicIndex,
     name: String,
     count: Option<u64>,
-    /// Records per second, unless there is no limit.
+    /// Records per second; `None` for no limit.
     throughput: Option<u64>,
     target: i64,
     prefix: Option<i64>,
-    /// So many keys take turns; 0: none.
+    /// Number of keys to cycle through; 0 for no keys.
     keys: u64,
-    /// The timestamp of the next record, if it is not the clock's.
+    /// Timestamp of the next record; `None` to use the clock.
     created: Option<i64>,
     start: Now,
     made: u64,
-    /// The record that `send` blocks on.
+    /// The record on which `send` is blocked.
     blocked: Option<Made>,
     acked: u64,
-    /// When to make more records.
+    /// Time at which the next records are due.
     more_at: Option<Instant>,
     closing: Option<i32>,
 }
@@ -243,7 +243,7 @@ impl running::Work for Load {
         self.closing.filter(|_| self.producer.incomplete() == 0)
     }
 
-    /// Everything has an outcome.
+    /// Prints the summary, once every record has a result.
     fn end(&mut self, now: Now, _: i32, out: &mut Outputs) {
         tell(now, "shutdown_complete", "", out);
         let elapsed = (now.wall_ms - self.start.wall_ms).max(1);
@@ -306,7 +306,7 @@ impl Load {
         self.producer.begin_close();
     }
 
-    /// Makes the records that are due; closes after the last.
+    /// Sends the records that are due, and closes the producer after the last.
     fn make(&mut self, now: Now, out: &mut Outputs) {
         self.more_at = None;
         for _ in 0..BURST {

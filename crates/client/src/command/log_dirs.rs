@@ -1,6 +1,7 @@
-//! `kafka-log-dirs` (`LogDirsCommand.java`): what lies in the log directories of brokers, as one line of JSON.
+//! `kafka-log-dirs` (`LogDirsCommand.java`): prints the contents of brokers' log directories as one line of
+//! JSON.
 //!
-//! The order of its fields and partitions is that of Java's hash maps.
+//! Fields and partitions follow the iteration order of Java's hash maps.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -77,7 +78,7 @@ fn broker_json(broker: i32, dirs: &[LogDirDescription], topics: &SortedSet<&str>
 }
 
 fn dir_json(dir: &LogDirDescription, topics: &SortedSet<&str>) -> String {
-    // One map of what the broker told, and another of what was asked for.
+    // Java builds one map from the broker's response, then another with the requested topics.
     let told = hash_order(DEFAULT_ROOM, dir.replicas.keys(), |partition| hash_of_partition(partition));
     let wanted = told.into_iter().filter(|partition| topics.is_empty() || topics.contains(&*partition.topic));
     let wanted = hash_order(DEFAULT_ROOM, wanted, |partition| hash_of_partition(partition));

@@ -68,7 +68,7 @@ const COMMANDS: &[Parser] = &[
     },
 ];
 
-/// What the tool says without a stack trace.
+/// Prints an error without a stack trace, like a `TerseException`.
 fn terse(s: &mut Session<'_>, text: &str) -> Stop {
     s.complain(text);
     Stop::Exit(1)
@@ -118,9 +118,9 @@ pub(super) fn run(s: &mut Session<'_>) -> Ran {
 }
 
 impl Session<'_> {
-    /// What argparse4j does about a command line that it cannot read.
-    pub(super) fn unread(&mut self, unread: Unread) -> Stop {
-        match unread {
+    /// Prints a parse error or the help text as argparse4j does, and exits.
+    pub(super) fn unread(&mut self, error: Unread) -> Stop {
+        match error {
             Unread::Error { text, .. } => {
                 self.print_both(String::new(), text);
                 Stop::Exit(1)
@@ -175,7 +175,7 @@ fn status(s: &mut Session<'_>) -> Ran {
     Ok(())
 }
 
-/// `[{"id": 101, "endpoints": ["CONTROLLER://localhost:19192"]}]`
+/// Formats replicas as `[{"id": 101, "endpoints": ["CONTROLLER://localhost:19192"]}]`.
 fn replicas(quorum: &QuorumInfo, replicas: &[QuorumReplica]) -> String {
     let replica = |replica: &QuorumReplica| {
         let mut fields = vec![format!("\"id\": {}", replica.id)];
@@ -230,10 +230,10 @@ fn replication(s: &mut Session<'_>, human_readable: bool) -> Ran {
     Ok(())
 }
 
-// --- changes of the voters
+// --- voter changes
 
-/// Adds the controller that has this `server.properties`: its directory's id is read from the disk on which the tool
-/// runs, which is the new controller's.
+/// Adds the controller described by this `server.properties`. The directory id is read from the local disk,
+/// so the tool must run on the new controller's host.
 fn add_controller(s: &mut Session<'_>, properties: &Settings, dry_run: bool) -> Ran {
     let id = controller_id(properties).map_err(|why| terse(s, &why))?;
     let dir = metadata_directory(properties).map_err(|why| terse(s, &why))?;
@@ -284,7 +284,7 @@ fn directory_id(s: &Session<'_>, dir: &str) -> Result<Uuid, String> {
     id.ok_or_else(|| format!("No directory id found in {dir}"))
 }
 
-/// Where the controller is: what it advertises, or else where it listens.
+/// Returns the controller's endpoints: advertised listeners, falling back to `listeners`.
 fn controller_listeners(properties: &Settings) -> Result<Vec<(String, Endpoint)>, String> {
     let mut known: Vec<(String, Endpoint)> = Vec::new();
     for setting in ["listeners", "advertised.listeners"] {
@@ -340,13 +340,13 @@ fn remove_controller(s: &mut Session<'_>, arguments: &Arguments, dry_run: bool) 
         let asked = s.ask(|admin, now| admin.remove_raft_voter(now, id, directory_id))?;
         got(result_of!(asked, Unregistered))?;
     }
-    // The dry run's words end in a space of their own.
+    // Kafka prints two spaces after this prefix.
     let done = if dry_run { "DRY RUN of removing " } else { "Removed " };
     s.line(format!("{done} KRaft controller {id} with directory id {}", directory_id.to_text()));
     Ok(())
 }
 
-/// What `Uuid.fromString` says of a text that is none.
+/// Returns the message of `Uuid.fromString` for an invalid UUID.
 fn not_a_uuid(text: &str) -> String {
     if text.len() > 24 {
         let prefix: String = text.chars().take(24).collect();
@@ -363,7 +363,7 @@ fn not_a_uuid(text: &str) -> String {
     )
 }
 
-/// How long ago, by this host's clock.
+/// Formats the time elapsed since `then_ms`, by the local clock.
 fn ago(now_ms: i64, then_ms: i64, what: &str) -> Result<String, Exception> {
     if then_ms > 0 && then_ms <= now_ms {
         return Ok(format!("{} ms ago", now_ms - then_ms));

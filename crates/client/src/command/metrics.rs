@@ -1,5 +1,6 @@
-//! `--print-metrics` of the tools that measure: what can be seen at the edge of their client, under the names and with
-//! the rates of Kafka's metrics (`SampledStat`, `Rate`), printed as `ToolsUtils.printMetrics` prints them.
+//! `--print-metrics` of the performance tools. Covers what is observable from a client's inputs and outputs,
+//! with Kafka's metric names and rate calculation (`SampledStat`, `Rate`), in the format of
+//! `ToolsUtils.printMetrics`.
 
 use alloc::collections::VecDeque;
 use alloc::format;
@@ -12,7 +13,7 @@ use wire::sorted::SortedMap;
 use super::session::Console;
 use crate::io::{Input, Output};
 
-/// `metrics.sample.window.ms` and `metrics.num.samples`, which the tools leave alone.
+/// Defaults of `metrics.sample.window.ms` and `metrics.num.samples`, which the tools do not change.
 const WINDOW_MS: i64 = 30_000;
 const SAMPLES: usize = 2;
 
@@ -25,7 +26,7 @@ struct Sample {
     count: u64,
 }
 
-/// A value over the last one or two windows.
+/// A statistic over the last one or two sample windows.
 #[derive(Clone, Debug, Default)]
 struct Sampled {
     samples: VecDeque<Sample>,
@@ -42,7 +43,7 @@ impl Sampled {
             let fresh = Sample { start_ms: now_ms, last_ms: now_ms, sum: 0.0, max: value, count: 0 };
             self.samples.push_back(fresh);
         }
-        let sample = self.samples.back_mut().expect("just made, if there was none");
+        let sample = self.samples.back_mut().expect("a sample was pushed above if there was none");
         sample.last_ms = now_ms;
         sample.sum += value;
         sample.max = sample.max.max(value);
@@ -53,7 +54,8 @@ impl Sampled {
         self.samples.iter().filter(move |sample| now_ms - sample.last_ms < WINDOW_MS * SAMPLES as i64)
     }
 
-    /// Per second. A window that is not over counts as if one full window had gone before it.
+    /// Returns the rate per second. An incomplete first window is treated as if a full window had preceded
+    /// it.
     fn rate(&self, now_ms: i64) -> f64 {
         let sum: f64 = self.recent(now_ms).map(|sample| sample.sum).sum();
         let mut elapsed = self.recent(now_ms).next().map_or(0, |oldest| now_ms - oldest.start_ms);
@@ -72,7 +74,7 @@ impl Sampled {
     }
 }
 
-/// What is counted: the metric's name without `-rate` and `-total`.
+/// Names of the I/O metrics, without `-rate` and `-total`.
 const IO: [&str; 7] = [
     "connection-close",
     "connection-creation",
@@ -83,7 +85,7 @@ const IO: [&str; 7] = [
     "response",
 ];
 
-/// Watches a client.
+/// Collects the metrics of one client.
 #[derive(Clone, Debug)]
 pub(super) struct Meter {
     /// `producer-metrics` or `consumer-metrics`.
@@ -92,12 +94,13 @@ pub(super) struct Meter {
     started_ms: i64,
     connections: u64,
     request_size: Sampled,
-    /// By group and name.
+    /// Keyed by metric group and name.
     counted: SortedMap<(&'static str, &'static str), Sampled>,
 }
 
 impl Meter {
-    /// A client of that kind, and what its owner counts besides: groups and names.
+    /// Creates a meter for a client's metric group. `extra` lists further (group, name) pairs that the caller
+    /// counts.
     pub fn new(
         group: &'static str,
         client_id: &str,
@@ -115,7 +118,7 @@ impl Meter {
         }
     }
 
-    /// Counts something of the owner's.
+    /// Adds `amount` to a metric.
     pub fn count(&mut self, now: Now, group: &'static str, name: &'static str, amount: u64) {
         self.counted.entry((group, name)).or_default().record(now.wall_ms, amount as f64);
     }
@@ -129,9 +132,9 @@ impl Meter {
         self.io(now, "connection-close", 1);
     }
 
-    /// What the client takes in.
-    pub fn input(&mut self, now: Now, input: &Input) {
-        match input {
+    /// Records an input of the client.
+    pub fn input(&mut self, now: Now, received: &Input) {
+        match received {
             Input::Connected { .. } => {
                 self.connections += 1;
                 self.io(now, "connection-creation", 1);
@@ -141,16 +144,16 @@ impl Meter {
             Input::Frame { frame, .. } => {
                 self.io(now, "response", 1);
                 self.io(now, "network-io", 1);
-                // With its size.
+                // Including the 4-byte size prefix.
                 self.io(now, "incoming-byte", frame.len() as u64 + 4);
             }
             Input::Start | Input::Stop | Input::Timer | Input::Stdin { .. } | Input::StdinClosed => {}
         }
     }
 
-    /// What the client put out.
-    pub fn outputs(&mut self, now: Now, outputs: &[Output]) {
-        for output in outputs {
+    /// Records outputs of the client.
+    pub fn outputs(&mut self, now: Now, emitted: &[Output]) {
+        for output in emitted {
             match output {
                 Output::Send { frame, .. } => {
                     self.io(now, "request", 1);
@@ -164,7 +167,7 @@ impl Meter {
         }
     }
 
-    /// The table.
+    /// Prints the table of metrics.
     pub fn print(&self, now: Now, console: &mut impl Console) {
         let at = now.wall_ms;
         let tags = format!("{{client-id={}}}", self.client_id);
@@ -200,13 +203,13 @@ mod tests {
         let mut sampled = Sampled::default();
         assert_eq!((sampled.rate(5), sampled.total), (0.0, 0.0));
         assert!(sampled.average(5).is_nan() && sampled.max(5).is_nan());
-        // One event at the very end, as a connection that was closed: 1 / 30 s.
+        // One event at the very end, such as a closed connection, gives a rate of 1 per 30 s.
         sampled.record(1_000, 1.0);
         assert_eq!(format!("{:.3}", sampled.rate(1_000)), "0.033");
         sampled.record(11_000, 3.0);
         assert_eq!(format!("{:.3}", sampled.rate(11_000)), "0.100");
         assert_eq!((sampled.average(11_000), sampled.max(11_000)), (2.0, 3.0));
-        // The third window takes the place of the first.
+        // The third window replaces the first.
         sampled.record(31_000, 5.0);
         sampled.record(61_000, 7.0);
         assert_eq!((sampled.total, sampled.max(90_999)), (16.0, 7.0));

@@ -1,9 +1,9 @@
-//! The `kafka-*` commands (`org.apache.kafka.tools`, `kafka.admin`): the options, the output, the texts of errors and
-//! the exit codes of Kafka 4.3's tools.
+//! The `kafka-*` commands (`org.apache.kafka.tools`, `kafka.admin`), with the options, output, error messages
+//! and exit codes of Kafka 4.3's tools.
 //!
-//! A command is a client process: it is started with its words and the files beside it, reads its standard input if
-//! it is a console producer, prints, and ends with [`crate::Output::Exit`]. Where Java prints the frames of a stack
-//! trace, nothing is printed: there are none.
+//! A command is a client process. It starts with its arguments and input files, reads standard input if it is
+//! a console producer, prints, and ends with [`crate::Output::Exit`]. Stack traces are printed without
+//! frames, since there are none.
 
 mod api_versions;
 mod arguments;
@@ -70,22 +70,22 @@ use running::Running;
 use session::{Calls, Exception, Tool};
 use verifiable_consumer::VerifiableConsumer;
 
-/// What `--version` says.
+/// Output of `--version`.
 const VERSION: &str = "4.3.1";
 
-/// What a shell does with SIGTERM: 128 + 15.
+/// Exit code after SIGTERM: 128 + 15.
 const TERMINATED: i32 = 143;
 
-/// A command line, and what lies beside it.
+/// A command line and its environment.
 #[derive(Clone, Debug, Default)]
 pub struct CommandSpec {
     /// The tool's name and its arguments.
     pub words: Vec<String>,
-    /// The files that the command may read, by the path that its arguments give.
+    /// Files that the command may read, keyed by the path used in its arguments.
     pub files: SortedMap<String, Bytes>,
-    /// Settings of its clients, where the command line does not give them.
+    /// Default client settings, which the command line overrides.
     pub config: Settings,
-    /// Hosts that cannot be found by their names where it runs; see [`CommandSpec::resolve`].
+    /// Host names that do not resolve where the command runs; see [`CommandSpec::resolve`].
     pub unresolved: SortedSet<String>,
 }
 
@@ -100,7 +100,7 @@ impl CommandSpec {
         Ok(String::from_utf8_lossy(self.file(path)?).into_owned())
     }
 
-    /// The settings of a properties file, if one is named.
+    /// Loads a properties file. Returns empty settings if `path` is `None`.
     fn settings(&self, path: Option<&str>) -> Result<Settings, Exception> {
         let Some(path) = path else { return Ok(Settings::new()) };
         properties::load(self.file(path)?).map_err(|error| match error {
@@ -110,7 +110,7 @@ impl CommandSpec {
     }
 }
 
-/// The tools that there are, by name.
+/// Returns the names of all supported tools.
 pub fn names() -> impl Iterator<Item = &'static str> {
     TOOLS.iter().map(|(name, _)| *name)
 }
@@ -172,13 +172,13 @@ enum State {
     EndToEndLatency(Running<EndToEndLatency>),
     VerifiableConsumer(Running<VerifiableConsumer>),
     ReplicaVerification(Running<ReplicaVerification>),
-    /// There is no such tool.
+    /// The tool's name is not known.
     Unknown,
     Ended,
 }
 
 impl CommandProcess {
-    /// A command that waits for [`Input::Start`].
+    /// Creates a process, which starts on [`Input::Start`].
     pub fn new(spec: CommandSpec, rng: Rng) -> CommandProcess {
         let name = spec.words.first().map_or("", String::as_str);
         let kind = TOOLS.iter().find(|(known, _)| *known == name).map(|(_, kind)| *kind);
@@ -197,11 +197,10 @@ impl CommandProcess {
         CommandProcess { spec, state }
     }
 
-    /// Takes one input.
     pub fn handle(&mut self, now: Now, input: Input, codecs: &dyn Codecs, out: &mut Outputs) {
         let first = out.items.len();
         self.pass(now, input, codecs, out);
-        // A client may end the process in the middle of the tool's work.
+        // A client may exit the process while the tool is still running: drop any later output.
         if let Some(exit) = out.items[first..].iter().position(|output| matches!(output, Output::Exit { .. }))
         {
             out.items.truncate(first + exit + 1);
@@ -232,7 +231,7 @@ impl CommandProcess {
         }
     }
 
-    /// Whether it has use for more standard input now.
+    /// True if the process is ready for more standard input.
     pub fn takes_input(&self) -> bool {
         match &self.state {
             State::Producer(tool) => tool.takes_input(),
@@ -240,7 +239,7 @@ impl CommandProcess {
         }
     }
 
-    /// When it wants [`Input::Timer`].
+    /// Returns the time at which the process needs [`Input::Timer`].
     pub fn deadline(&self) -> Option<Instant> {
         match &self.state {
             State::Calls(calls) => calls.deadline(),

@@ -1,7 +1,8 @@
-//! Command lines as joptsimple reads them, which is what most of Kafka's tools use.
+//! Command-line parsing compatible with joptsimple, which most of Kafka's tools use.
 //!
-//! `--name value`, `--name=value`, `-name value`; an option may be repeated if the tool asks for all of its values;
-//! names are not abbreviated (Kafka turns that off); arguments that are no options are passed over; `--` ends them.
+//! Accepts `--name value`, `--name=value` and `-name value`. An option may be repeated if the tool reads all
+//! its values. Names cannot be abbreviated (Kafka disables that), non-option arguments are ignored, and `--`
+//! ends the options.
 
 use alloc::boxed::Box;
 use alloc::format;
@@ -10,28 +11,27 @@ use alloc::vec::Vec;
 
 use super::session::Exception;
 
-/// A tool's options as the text that Kafka 4.3.1 prints of them: two columns, as joptsimple lays them out. What may be
-/// given is read off that text, so it cannot differ from it.
+/// A tool's help text as Kafka 4.3.1 prints it, in joptsimple's two-column layout. The accepted options are
+/// parsed from this text, so the two cannot diverge.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Help(pub &'static str);
 
-/// What an option takes.
+/// Whether an option takes a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Takes {
-    /// Nothing.
     Nothing,
-    /// A value.
     Value,
-    /// A value, or nothing. A value that begins with a hyphen is one if it is a number and a number is asked for.
+    /// The value is optional. A word that starts with a hyphen is only taken as the value if it is a number
+    /// and the option is numeric.
     Perhaps { number: bool },
 }
 
-/// An option that a tool knows.
+/// Declaration of an option.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Opt {
     name: &'static str,
     takes: Takes,
-    /// Marked with an asterisk: there is nothing to do without.
+    /// Marked with an asterisk in the help text.
     required: bool,
 }
 
@@ -46,7 +46,7 @@ impl Help {
             let required = indicator.starts_with('*');
             indicator = indicator.trim_start_matches("* ").trim_start_matches("--");
             let (name, described) = indicator.split_once(' ').unwrap_or((indicator, ""));
-            // A long indicator goes on below, and may begin there.
+            // A long argument description continues on the next line, or starts there.
             let below = cells.peek().map_or("", |cell| cell.strip_prefix("  ").unwrap_or_default());
             let described = if described.is_empty() { below.trim_start() } else { described };
             let takes = match described.chars().next() {
@@ -61,7 +61,7 @@ impl Help {
     }
 }
 
-/// What a command line says.
+/// A parsed command line.
 #[derive(Clone, Debug)]
 pub(super) struct Options {
     given: Vec<(&'static str, Option<String>)>,
@@ -69,7 +69,7 @@ pub(super) struct Options {
 }
 
 impl Options {
-    /// Reads the words behind the tool's name.
+    /// Parses the arguments after the tool's name.
     pub fn parse(help: Help, words: &[String]) -> Result<Options, Exception> {
         let table: Vec<Opt> = help.options().collect();
         let mut options = Options { given: Vec::new(), empty: words.is_empty() };
@@ -103,7 +103,7 @@ impl Options {
         Ok(options)
     }
 
-    /// Who asks for help need not give what is required otherwise.
+    /// Checks for missing required options, unless `--help` is given.
     fn check_required(&self, table: &[Opt]) -> Result<(), Exception> {
         let missing = table.iter().filter(|opt| opt.required && !self.has(opt.name));
         let names: Vec<&str> = missing.map(|opt| opt.name).collect();
@@ -114,22 +114,21 @@ impl Options {
         Err(Exception::new("joptsimple.MissingRequiredOptionsException", text))
     }
 
-    /// Whether there was not a single word.
+    /// True if there were no arguments at all.
     pub fn is_empty(&self) -> bool {
         self.empty
     }
 
-    /// Whether an option is given.
     pub fn has(&self, name: &str) -> bool {
         self.given.iter().any(|(given, _)| *given == name)
     }
 
-    /// What is given, in that order.
+    /// Returns the names of the given options, in command-line order.
     pub fn names(&self) -> impl Iterator<Item = &'static str> {
         self.given.iter().map(|(name, _)| *name)
     }
 
-    /// The value of an option that may be given once.
+    /// Returns the value of an option that must not be repeated.
     pub fn value(&self, name: &'static str) -> Result<Option<&str>, Exception> {
         let mut values = self.values(name);
         let first = values.next();
@@ -142,17 +141,17 @@ impl Options {
         Ok(first)
     }
 
-    /// The value of an option that the caller knows to be given.
+    /// Returns the value of an option whose presence the caller has checked.
     pub fn required(&self, name: &'static str) -> Result<&str, Exception> {
         Ok(self.value(name)?.unwrap_or_default())
     }
 
-    /// All values of an option that may be repeated.
+    /// Returns all values of a repeatable option.
     pub fn values(&self, name: &str) -> impl Iterator<Item = &str> {
         self.given.iter().filter(move |(given, _)| *given == name).filter_map(|(_, value)| value.as_deref())
     }
 
-    /// The value of an option that is a number.
+    /// Parses the value of a numeric option.
     pub fn number<T: core::str::FromStr>(&self, name: &'static str) -> Result<Option<T>, Exception> {
         let Some(text) = self.value(name)? else { return Ok(None) };
         match text.strip_prefix('+').unwrap_or(text).parse() {
@@ -169,7 +168,7 @@ impl Options {
     }
 }
 
-/// Whether a word is the value of an option that may do without.
+/// True if `word` can be the value of an option whose value is optional.
 fn is_optional_value(word: &str, number: bool) -> bool {
     match number {
         true => word.parse::<i64>().is_ok(),
@@ -177,7 +176,8 @@ fn is_optional_value(word: &str, number: bool) -> bool {
     }
 }
 
-/// A word of single letters is told by its first letter that is unknown, since `-ab` may mean `-a -b`.
+/// Builds the error for an unknown option. With a single hyphen it names only the first letter, since `-ab`
+/// may mean `-a -b`.
 fn unrecognized(word: &str, name: &str) -> Exception {
     let told: String = match word.starts_with("--") {
         true => name.into(),
@@ -197,9 +197,9 @@ pub(super) fn cannot_parse(text: &str, name: &str) -> Exception {
     Exception::new("joptsimple.OptionArgumentConversionException", text)
 }
 
-/// What is wrong with the options that are given, for `CommandLineUtils.printUsageAndExit`.
+/// Checks whose errors are messages for `CommandLineUtils.printUsageAndExit`.
 impl Options {
-    /// The first of these that is not given.
+    /// Fails on the first of `names` that is not given.
     pub fn missing(&self, names: &[&'static str]) -> Result<(), String> {
         match names.iter().find(|name| !self.has(name)) {
             Some(name) => Err(format!("Missing required argument \"[{name}]\"")),
@@ -207,7 +207,7 @@ impl Options {
         }
     }
 
-    /// An option that cannot go with one of these.
+    /// Fails if `name` is given together with one of `others`.
     pub fn conflict(&self, name: &str, others: &[&str]) -> Result<(), String> {
         match others.iter().find(|other| self.has(name) && self.has(other)) {
             Some(other) => Err(format!("Option \"[{name}]\" can't be used with option \"[{other}]\"")),

@@ -1,5 +1,5 @@
-//! `kafka-replica-verification` (`ReplicaVerificationTool.java`): fetches the same partitions from all of their
-//! replicas, round by round, and compares their batches up to the high watermark until it is stopped.
+//! `kafka-replica-verification` (`ReplicaVerificationTool.java`): repeatedly fetches partitions from all
+//! their replicas and compares the batches below the high watermark, until it is stopped.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -32,10 +32,9 @@ const LOGGER: &str = "org.apache.kafka.tools.ReplicaVerificationTool";
 
 const OPTIONS: Help = Help(super::help::REPLICA_VERIFICATION);
 
-/// After a round in which no broker answered.
+/// Delay after a round in which no broker responded.
 const PAUSE: Nanos = Nanos::from_millis(50);
 
-/// The tool at work.
 #[derive(Clone)]
 pub(super) struct ReplicaVerification {
     admin: Admin,
@@ -49,13 +48,13 @@ pub(super) struct ReplicaVerification {
     topic_ids: SortedMap<String, Uuid>,
     /// The partitions of each broker.
     brokers: SortedMap<i32, Vec<TopicPartition>>,
-    /// Up to where the replicas of each partition are known to agree.
+    /// Offset up to which the replicas of each partition are known to match.
     offsets: SortedMap<TopicPartition, i64>,
-    /// The fetches under way.
+    /// The broker of each fetch in flight.
     fetching: SortedMap<CallId, i32>,
-    /// When to begin the next round, if not at once.
+    /// Start of the next round, if it is delayed.
     again_at: Option<Instant>,
-    /// What this round's fetches brought, by broker.
+    /// Data fetched in this round, by partition and broker.
     seen: SortedMap<TopicPartition, SortedMap<i32, ReplicaSeen>>,
 }
 
@@ -153,7 +152,7 @@ impl ReplicaVerification {
                 self.take(id, result, terminal)?;
             }
             self.admin.drive(now, terminal.out);
-            // Driving the client may have ended calls whose time is over.
+            // Driving the client may have timed out calls.
             let Some((id, result)) = self.admin.take_result() else { return Ok(()) };
             self.take(id, result, terminal)?;
         }
@@ -198,7 +197,7 @@ impl ReplicaVerification {
                 for (partition, info) in offsets {
                     let offset = info.map_err(Exception::from)?.offset;
                     if offset < 0 {
-                        // There is no record that is as young as that.
+                        // There is no record at or after the requested time.
                         let class = "java.lang.NullPointerException";
                         return Err(Exception { message: None, ..Exception::new(class, "") }.into());
                     }
@@ -208,8 +207,8 @@ impl ReplicaVerification {
                 self.fetch(now);
             }
             AdminResult::Replicas(replicas) => {
-                let broker = self.fetching.remove(&id).expect("every fetch is the tool's");
-                // A broker that gave no answer gave no batches.
+                let broker = self.fetching.remove(&id).expect("every fetch was registered when it was started");
+                // A failed fetch counts as no batches.
                 for (partition, replica) in replicas.unwrap_or_default() {
                     self.seen.entry(partition).or_default().insert(broker, replica);
                 }
@@ -217,18 +216,18 @@ impl ReplicaVerification {
                     let nobody = self.seen.is_empty();
                     self.verify(terminal)?;
                     match nobody {
-                        // No broker of them is known any more, so nothing else would let time pass.
+                        // The fetches may have failed immediately, so pause to let time advance.
                         true => self.again_at = Some(now.mono + PAUSE),
                         false => self.fetch(now),
                     }
                 }
             }
-            other => unreachable!("a call answered with {other:?}"),
+            other => unreachable!("unexpected admin result: {other:?}"),
         }
         Ok(())
     }
 
-    /// The offsets are found: says so, as the consumer that Kafka's tool asks does, too.
+    /// Prints the start message, after the warnings that the consumer in Kafka's tool logs at this point.
     fn begin(&mut self, terminal: &mut Terminal<'_>) {
         let time = log_time(terminal.now.wall_ms);
         for partition in hash_order(DEFAULT_ROOM, self.offsets.keys(), |key| hash_of_partition(key)) {
@@ -242,7 +241,7 @@ impl ReplicaVerification {
         self.last_report_ms = terminal.now.wall_ms;
     }
 
-    /// Begins a round.
+    /// Starts a round of fetches.
     fn fetch(&mut self, now: Now) {
         self.seen.clear();
         for (&broker, partitions) in &self.brokers {
@@ -257,7 +256,7 @@ impl ReplicaVerification {
         }
     }
 
-    /// Compares what the round brought.
+    /// Compares the data fetched in this round.
     fn verify(&mut self, terminal: &mut Terminal<'_>) -> Ran {
         let time = log_time(terminal.now.wall_ms);
         let mut worst: (i64, Option<TopicPartition>, i64) = (-1, None, -1);
@@ -296,8 +295,8 @@ impl ReplicaVerification {
     }
 }
 
-/// Compares the batches below the high watermark one by one: up to where all have them, what is wrong, and whether
-/// offsets differ, which ends it all.
+/// Compares the batches below the high watermark one by one. Returns the offset up to which all replicas have
+/// them, a message for each mismatch, and whether offsets diverged, which is fatal.
 fn compare(replicas: &SortedMap<i32, ReplicaSeen>) -> (Option<i64>, Vec<String>, bool) {
     let (mut agreed, mut complaints) = (None, Vec::new());
     for i in 0.. {

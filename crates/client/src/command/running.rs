@@ -1,7 +1,8 @@
-//! The frame of the tools that run on until they have done their work or are told to stop: console clients and load.
+//! Lifecycle of the tools that run until they finish or are stopped, such as the console clients and
+//! performance tests.
 //!
-//! What such a tool does is its [`Work`]. It begins with the command line, takes every input from then on, and once it
-//! has ended says its last words; the exit status is told once, after everything else.
+//! Such a tool implements `LongRunningTool`. It starts from the command line, handles every input from then
+//! on, and prints its final output when it is done. The exit code is emitted once, after all other output.
 
 use alloc::boxed::Box;
 
@@ -13,31 +14,31 @@ use super::session::{Exception, Stop, Terminal};
 use crate::Rng;
 use crate::io::{Input, Output, Outputs};
 
-/// What a tool does between its command line and its end.
+/// A tool that runs as a state machine from its start to its exit.
 pub(super) trait Work: Clone {
-    /// Reads the command line and makes the clients; the exit status if that cannot be, for which the reason is told
-    /// already.
+    /// Parses the command line and creates the clients. On failure, prints the error and returns the exit
+    /// code.
     fn begin(spec: &CommandSpec, terminal: &mut Terminal<'_>, rng: &mut Rng) -> Result<Self, i32>;
 
-    /// Takes one input, the first of which is [`Input::Start`].
+    /// Handles one input. The first is [`Input::Start`].
     fn handle(&mut self, now: Now, input: &Input, codecs: &dyn Codecs, out: &mut Outputs);
 
-    /// When it wants [`Input::Timer`].
+    /// Returns the time at which the tool needs [`Input::Timer`].
     fn deadline(&self) -> Option<Instant>;
 
-    /// Whether it has use for more standard input now.
+    /// True if the tool is ready for more standard input.
     fn takes_input(&self) -> bool {
         true
     }
 
-    /// The exit status, once everything is done and closed.
+    /// Returns the exit code once the tool is done and its clients are closed.
     fn ended(&self) -> Option<i32>;
 
-    /// Says its last words and lets go of its connections.
+    /// Prints the final output and releases the connections.
     fn end(&mut self, now: Now, code: i32, out: &mut Outputs);
 }
 
-/// Such a tool as a process.
+/// Runs a `LongRunningTool` as a process.
 #[derive(Clone)]
 pub(super) struct Running<W> {
     rng: Rng,
@@ -75,7 +76,7 @@ impl<W: Work> Running<W> {
                 Err(code) => return self.exit(code, out),
             }
         }
-        // SIGTERM may come before the beginning.
+        // SIGTERM may arrive before `Input::Start`.
         let Some(work) = &mut self.work else { return self.exit(super::TERMINATED, out) };
         work.handle(now, input, codecs, out);
         if let Some(code) = work.ended() {
@@ -90,7 +91,7 @@ impl<W: Work> Running<W> {
     }
 }
 
-/// The exit status of a tool that did not begin; `tell` says what Java says of an exception.
+/// Returns the exit code of a tool that failed to start. `report` prints an exception as the Java tool does.
 pub(super) fn not_begun(stop: Stop, tell: impl FnOnce(&Exception)) -> i32 {
     match stop {
         Stop::Exit(code) => code,
@@ -98,6 +99,6 @@ pub(super) fn not_begun(stop: Stop, tell: impl FnOnce(&Exception)) -> i32 {
             tell(&exception);
             1
         }
-        Stop::Wait => unreachable!("a tool that begins waits for nothing"),
+        Stop::Wait => unreachable!("starting a tool never waits for an admin call"),
     }
 }

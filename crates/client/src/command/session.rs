@@ -1,9 +1,9 @@
-//! How the tools that only make admin calls are written: as plain code that stops where it must wait.
+//! Support for writing tools that only make admin calls as straight-line code.
 //!
-//! A tool is a function over a [`Session`]. When it asks for a result that is not there yet, it returns with
-//! [`Stop::Wait`] (a `?` does), and once the result has come it is called again from its beginning. Then every call
-//! that was made before gives the answer that it gave before, and what was printed before is not printed again. So the
-//! function must depend on nothing but the session, and reads like the Java tool that blocks.
+//! A tool is a function over a [`Session`]. When it needs a result that has not arrived, it returns
+//! `Interrupt::Wait` (through `?`), and is run again from the start once the result is there. On that replay,
+//! earlier calls return their recorded results and earlier output is not repeated. The function must
+//! therefore depend only on the session. In exchange it reads like the blocking Java tool.
 
 use alloc::boxed::Box;
 use alloc::format;
@@ -41,7 +41,7 @@ impl Exception {
         Exception { class, message: Some(message.into()), cause: None, suppressed: Vec::new() }
     }
 
-    /// Throws if so many bytes do not fit into the 256 MiB that Kafka's scripts give to most tools.
+    /// Fails if `bytes` would not fit into the 256 MiB heap that Kafka's scripts give most tools.
     pub fn unless_in_heap(bytes: i64) -> Result<(), Exception> {
         if bytes < 256 << 20 {
             Ok(())
@@ -50,7 +50,7 @@ impl Exception {
         }
     }
 
-    /// An exception without a message of its own: it takes that of its cause.
+    /// Wraps `cause` in an exception whose message is the cause's `toString`.
     pub fn wrapping(class: &'static str, cause: Exception) -> Exception {
         let message = Some(cause.text());
         Exception { class, message, cause: Some(Box::new(cause)), suppressed: Vec::new() }
@@ -60,7 +60,7 @@ impl Exception {
         Exception::new("java.lang.IllegalArgumentException", message)
     }
 
-    /// What `Future.get` throws.
+    /// Wraps `cause` in the `ExecutionException` that `Future.get` throws.
     pub fn execution(cause: impl Into<Exception>) -> Exception {
         Exception::wrapping("java.util.concurrent.ExecutionException", cause.into())
     }
@@ -69,7 +69,7 @@ impl Exception {
         Exception::wrapping("java.lang.RuntimeException", cause)
     }
 
-    /// The message as Java prints it.
+    /// Returns the message as Java prints it: `null` if there is none.
     pub fn message_text(&self) -> &str {
         self.message.as_deref().unwrap_or("null")
     }
@@ -82,7 +82,7 @@ impl Exception {
         }
     }
 
-    /// The stack trace without its frames; ends with a newline.
+    /// Formats the stack trace without frames, ending with a newline.
     pub fn stack_trace(&self) -> String {
         let mut text = format!("{}\n", self.text());
         for suppressed in &self.suppressed {
@@ -112,14 +112,13 @@ impl From<ConfigError> for Exception {
     }
 }
 
-/// Why a tool's function returns before its end.
+/// The reason that a tool's function returns early.
 #[derive(Clone, Debug)]
 pub(super) enum Stop {
-    /// For an answer.
+    /// A call's result has not arrived yet.
     Wait,
-    /// It is over.
+    /// The tool exits with this code.
     Exit(i32),
-    /// An exception.
     Thrown(Exception),
 }
 
@@ -140,7 +139,7 @@ pub(super) type Ran<T = ()> = Result<T, Stop>;
 /// A tool that only makes admin calls.
 pub(super) type Tool = fn(&mut Session<'_>) -> Ran;
 
-/// A call that was begun: its number in the order of the tool's calls.
+/// A started call, identified by its index among the tool's calls.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Asked(usize);
 
@@ -150,18 +149,18 @@ enum Answer {
     Came(AdminResult),
 }
 
-/// What lives on between two runs of the function.
+/// State of an admin tool that persists between replays of its function.
 #[derive(Clone)]
 pub(super) struct Calls {
     tool: Tool,
     admin: Option<Box<Admin>>,
     answers: Vec<Answer>,
-    /// The texts that were printed.
+    /// Number of outputs emitted so far.
     printed: usize,
     exit: Option<i32>,
-    /// The wall clock when the tool was run first.
+    /// Wall-clock time of the first run.
     started_ms: Option<i64>,
-    /// What was drawn, if the tool leaves something to chance.
+    /// The tool's random number, once it has been drawn.
     drawn: Option<u64>,
     rng: Rng,
 }
@@ -198,7 +197,7 @@ impl Calls {
             if let Some(admin) = &mut self.admin {
                 admin.drive(now, out);
             }
-            // Driving the client may have ended calls whose time is over.
+            // Driving the client may have timed out calls.
             if !self.take_answers() {
                 break;
             }
@@ -210,12 +209,12 @@ impl Calls {
         self.admin.as_ref().filter(|_| self.exit.is_none()).and_then(|admin| admin.next_deadline())
     }
 
-    /// Whether answers have come.
+    /// Records the results of finished calls. Returns true if there were any.
     fn take_answers(&mut self) -> bool {
         let mut came = false;
         while let Some((id, result)) = self.admin.as_mut().and_then(|admin| admin.take_result()) {
             let waiting = |answer: &&mut Answer| matches!(answer, Answer::Waiting(call) if *call == id);
-            let answer = self.answers.iter_mut().find(waiting).expect("every call is the tool's");
+            let answer = self.answers.iter_mut().find(waiting).expect("every admin call was started through the session");
             *answer = Answer::Came(result);
             came = true;
         }
@@ -238,7 +237,7 @@ impl Calls {
         self.end(code, out);
     }
 
-    /// Closes the client, and says so.
+    /// Closes the admin client and emits the exit code.
     pub fn end(&mut self, code: i32, out: &mut Outputs) {
         if self.exit.is_some() {
             return;
@@ -251,27 +250,26 @@ impl Calls {
     }
 }
 
-/// Where a tool prints.
+/// Standard output and standard error of a tool.
 pub(super) trait Console {
-    /// Puts a text out.
     fn put(&mut self, output: Output);
 
-    /// The wall clock.
+    /// Returns the wall-clock time, for log lines.
     fn wall_ms(&self) -> i64;
 
-    /// Text on standard output.
+    /// Prints to standard output.
     fn print(&mut self, text: impl Into<String>) {
         self.put(Output::Stdout(text.into()));
     }
 
-    /// A line on standard output.
+    /// Prints a line to standard output.
     fn line(&mut self, text: impl Into<String>) {
         let mut text = text.into();
         text.push('\n');
         self.print(text);
     }
 
-    /// Texts on standard output and on standard error, as far as there is any.
+    /// Prints to standard output and standard error, skipping empty texts.
     fn print_both(&mut self, stdout: String, stderr: String) {
         for output in [Output::Stdout(stdout), Output::Stderr(stderr)] {
             if !matches!(&output, Output::Stdout(text) | Output::Stderr(text) if text.is_empty()) {
@@ -280,20 +278,20 @@ pub(super) trait Console {
         }
     }
 
-    /// A line on standard error.
+    /// Prints a line to standard error.
     fn complain(&mut self, text: impl Into<String>) {
         let mut text = text.into();
         text.push('\n');
         self.put(Output::Stderr(text));
     }
 
-    /// What most tools' `main` does with an exception: its message and its stack trace, each as a line.
+    /// Prints an exception as most tools' `main` does: the message, then the stack trace.
     fn print_exception(&mut self, exception: &Exception) {
         self.complain(exception.message_text());
         self.complain(exception.stack_trace());
     }
 
-    /// log4j's line of an error, on standard error; the exception's stack trace follows it if there is one.
+    /// Prints a log4j ERROR line to standard error, followed by the stack trace of `thrown`, if any.
     fn log_error(&mut self, text: &str, logger: &str, thrown: Option<&Exception>) {
         let time = java::log_time(self.wall_ms());
         let trace = thrown.map(Exception::stack_trace).unwrap_or_default();
@@ -310,14 +308,14 @@ pub(super) trait Console {
         }
     }
 
-    /// `CommandLineUtils.printUsageAndExit`: the reason, the options, exit 1.
+    /// Prints the reason and the help text, and exits with 1 (`CommandLineUtils.printUsageAndExit`).
     fn usage(&mut self, help: Help, reason: &str) -> Stop {
         self.complain(reason);
         self.put(Output::Stderr(help.0.into()));
         Stop::Exit(1)
     }
 
-    /// `--help`, no word at all, and `--version`.
+    /// Handles `--help`, `--version` and an empty command line.
     fn help_or_version(&mut self, options: &Options, help: Help, about: &str) -> Ran {
         if options.is_empty() || options.has("help") {
             return Err(self.usage(help, about));
@@ -329,13 +327,13 @@ pub(super) trait Console {
         Ok(())
     }
 
-    /// A check of options: its complaint ends the tool with the usage.
+    /// Exits with the usage if an option check failed.
     fn check(&mut self, help: Help, checked: Result<(), String>) -> Ran {
         checked.map_err(|reason| self.usage(help, &reason))
     }
 }
 
-/// A console that prints at once.
+/// A console that prints immediately.
 pub(super) struct Terminal<'a> {
     pub now: Now,
     pub out: &'a mut Outputs,
@@ -351,7 +349,7 @@ impl Console for Terminal<'_> {
     }
 }
 
-/// What was printed before is not printed again.
+/// Skips output that an earlier run has already printed.
 impl Console for Session<'_> {
     fn put(&mut self, output: Output) {
         self.printed += 1;
@@ -366,7 +364,7 @@ impl Console for Session<'_> {
     }
 }
 
-/// What a tool's function sees and uses.
+/// The environment of a tool's function during one run.
 pub(super) struct Session<'a> {
     pub spec: &'a CommandSpec,
     pub now: Now,
@@ -378,17 +376,17 @@ pub(super) struct Session<'a> {
 }
 
 impl Session<'_> {
-    /// The words behind the tool's name.
+    /// Returns the arguments after the tool's name.
     pub fn arguments(&self) -> &[String] {
         self.spec.words.get(1..).unwrap_or_default()
     }
 
-    /// The wall clock at the tool's beginning, whenever it is asked.
+    /// Returns the wall-clock time at which the tool started, which is stable across replays.
     pub fn started_ms(&self) -> i64 {
         self.calls.started_ms.unwrap_or(self.now.wall_ms)
     }
 
-    /// A number by chance, the same whenever it is asked.
+    /// Returns a random number that is stable across replays.
     pub fn chance(&mut self) -> u64 {
         let rng = &mut self.calls.rng;
         *self.calls.drawn.get_or_insert_with(|| rng.next_u64())
@@ -396,7 +394,7 @@ impl Session<'_> {
 
     // --- files and settings
 
-    /// The text of a file beside the command.
+    /// Reads one of the command's files as text.
     pub fn file(&self, path: &str) -> Result<String, Exception> {
         self.spec.text_file(path).map_err(|cause| {
             let class = "java.io.IOException";
@@ -405,17 +403,17 @@ impl Session<'_> {
         })
     }
 
-    /// The settings of a properties file, if one is named.
+    /// Loads a properties file. Returns empty settings if `path` is `None`.
     pub fn settings(&self, path: Option<&str>) -> Result<Settings, Exception> {
         self.spec.settings(path)
     }
 
-    /// Makes the admin client, if it is not there yet.
+    /// Creates the admin client, unless an earlier run did.
     pub fn connect(&mut self, bootstrap: &str, settings: Settings) -> Result<(), Exception> {
         self.connect_to(false, bootstrap, settings)
     }
 
-    /// The same by controllers, if these are the bootstrap servers.
+    /// Like `connect`. `controllers` is true if the bootstrap servers are controllers.
     pub fn connect_to(
         &mut self,
         controllers: bool,
@@ -439,17 +437,17 @@ impl Session<'_> {
 
     // --- calls
 
-    /// Begins a call; several may be under way.
+    /// Starts a call without waiting, so that several can be in flight.
     pub fn begin(&mut self, call: impl FnOnce(&mut Admin, Now) -> CallId) -> Asked {
         if self.asked == self.calls.answers.len() {
-            let admin = self.calls.admin.as_mut().expect("a tool connects before it calls");
+            let admin = self.calls.admin.as_mut().expect("a tool calls connect before its first admin call");
             self.calls.answers.push(Answer::Waiting(call(admin, self.now)));
         }
         self.asked += 1;
         Asked(self.asked - 1)
     }
 
-    /// Its result.
+    /// Waits for the result of a started call.
     pub fn wait(&mut self, asked: Asked) -> Ran<AdminResult> {
         self.calls.take_answers();
         match &self.calls.answers[asked.0] {
@@ -458,14 +456,14 @@ impl Session<'_> {
         }
     }
 
-    /// Begins a call and waits for its result.
+    /// Starts a call and waits for its result.
     pub fn ask(&mut self, call: impl FnOnce(&mut Admin, Now) -> CallId) -> Ran<AdminResult> {
         let asked = self.begin(call);
         self.wait(asked)
     }
 }
 
-/// Java's clients pass over settings that they do not know, and so do the tools; those of the driver fill in.
+/// Fills in the driver's `defaults`, then drops unknown settings, which Java's clients ignore.
 pub(super) fn known_settings(kind: ClientKind, settings: &mut Settings, filling: &SortedMap<String, String>) {
     for (name, value) in filling {
         settings.entry(name.clone()).or_insert_with(|| value.clone());
@@ -480,14 +478,15 @@ pub(super) fn failed_construct(text: &str, cause: Exception) -> Exception {
 }
 
 impl CommandSpec {
-    /// Notes which servers that its words name cannot be found where it runs.
+    /// Records which hosts named in the arguments do not resolve where the command runs.
     pub fn resolve(&mut self, resolves: impl Fn(&str) -> bool) {
         let urls = self.words.iter().flat_map(|word| word.split([',', '=']));
         let hosts = urls.filter_map(|url| Some(endpoint(url.trim())?.host));
         self.unresolved = hosts.filter(|host| !resolves(host)).map(|host| host.to_string()).collect();
     }
 
-    /// `host:port,host:port`, as `ClientUtils.parseAndValidateAddresses` takes it: who cannot be found now is left out.
+    /// Parses `host:port,host:port` like `ClientUtils.parseAndValidateAddresses`, skipping hosts that do not
+    /// resolve.
     pub(super) fn bootstrap_servers(&self, text: &str) -> Result<Vec<Endpoint>, Exception> {
         let class = "org.apache.kafka.common.config.ConfigException";
         let mut endpoints = Vec::new();
@@ -505,8 +504,8 @@ impl CommandSpec {
     }
 }
 
-/// `host:port`, perhaps behind a protocol, perhaps with a host in brackets. Java resolves an empty host to the loopback
-/// address.
+/// Parses `host:port`, with an optional protocol prefix and optional brackets around the host. Java resolves
+/// an empty host to the loopback address.
 pub(super) fn endpoint(url: &str) -> Option<Endpoint> {
     let address = url.split_once("://").map_or(url, |(_, address)| address);
     let (host, port) = address.rsplit_once(':')?;
@@ -515,17 +514,17 @@ pub(super) fn endpoint(url: &str) -> Option<Endpoint> {
     Some(Endpoint::new(if host.is_empty() { "localhost" } else { host }, port))
 }
 
-/// One of many results as its future's `get` gives it, or else the exception that it throws.
+/// Converts a result as `Future.get` does, wrapping an error in an `ExecutionException`.
 pub(super) fn got<T>(result: Result<T, ClientError>) -> Result<T, Exception> {
     result.map_err(Exception::execution)
 }
 
-/// A result of another kind than the call's is a bug of the admin client.
+/// Unwraps the expected `AdminResult` variant. Any other variant is a bug in the admin client.
 macro_rules! result_of {
     ($result:expr, $kind:ident) => {
         match $result {
             $crate::admin::AdminResult::$kind(result) => result,
-            other => unreachable!("a call answered with {other:?}"),
+            other => unreachable!("unexpected admin result: {other:?}"),
         }
     };
 }

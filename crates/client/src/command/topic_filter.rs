@@ -1,4 +1,4 @@
-//! Names by regular expression (`TopicFilter.IncludeList`).
+//! Selects topics by regular expression (`TopicFilter.IncludeList`).
 
 use alloc::format;
 use alloc::string::String;
@@ -7,7 +7,7 @@ use regex::bytes::{Regex, RegexBuilder};
 
 use super::session::Exception;
 
-/// The names of topics that Kafka uses itself.
+/// True for Kafka's internal topics.
 pub(super) fn is_internal(topic: &str) -> bool {
     matches!(topic, "__consumer_offsets" | "__transaction_state" | "__share_group_state")
 }
@@ -21,7 +21,7 @@ impl TopicFilter {
     pub fn new(raw: &str) -> Result<TopicFilter, Exception> {
         let text: String = raw.trim().replace(',', "|").replace(' ', "");
         let text = text.trim_matches(['"', '\'']);
-        // Java's classes are those of ASCII.
+        // Java's character classes are ASCII-only.
         let built = RegexBuilder::new(&format!("^(?:{text})$")).unicode(false).size_limit(1 << 20).build();
         match built {
             Ok(regex) => Ok(TopicFilter { regex }),

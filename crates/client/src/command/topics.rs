@@ -28,7 +28,7 @@ const OPTIONS: Help = Help(super::help::TOPICS);
 
 const ACTIONS: [&str; 5] = ["alter", "create", "describe", "list", "delete"];
 
-/// The filters of partitions; with one of them, no topic's line is printed.
+/// Options that filter partitions. Any of them suppresses the per-topic summary line.
 const REPORTS: [&str; 4] = [
     "under-replicated-partitions",
     "under-min-isr-partitions",
@@ -63,7 +63,7 @@ pub(super) fn run(s: &mut Session<'_>) -> Ran {
     })
 }
 
-/// How a failure is told: an execution's by what caused it.
+/// Prints a failure, unwrapping an `ExecutionException` to its cause.
 fn failed(s: &mut Session<'_>, exception: Exception) -> Stop {
     let is_execution = exception.class == "java.util.concurrent.ExecutionException";
     let exception = match exception.cause {
@@ -151,7 +151,7 @@ fn check_combinations(s: &mut Session<'_>, options: &Options) -> Ran {
     checks.into_iter().try_for_each(|check| s.check(OPTIONS, check))
 }
 
-/// `1:2,2:3`: the brokers of each partition.
+/// Parses `--replica-assignment`, such as `1:2,2:3`, into the brokers of each partition.
 fn replica_assignment(options: &Options) -> Result<Vec<Vec<i32>>, Exception> {
     let Some(text) = options.value("replica-assignment")?.filter(|text| !text.is_empty()) else {
         return Ok(Vec::new());
@@ -193,7 +193,7 @@ fn broker_id(text: &str) -> Result<i32, Exception> {
     })
 }
 
-/// `--config name=value`, as often as wanted.
+/// Parses the repeatable `--config name=value`.
 fn topic_configs(options: &Options) -> Result<SortedMap<String, String>, Exception> {
     let mut configs = SortedMap::new();
     for config in options.values("config") {
@@ -208,7 +208,7 @@ fn topic_configs(options: &Options) -> Result<SortedMap<String, String>, Excepti
     Ok(configs)
 }
 
-/// The tool says at once that a quota is exceeded.
+/// The tool reports an exceeded quota immediately.
 const NO_RETRY: TopicOptions = TopicOptions { retry_on_quota_violation: false };
 
 // --- actions
@@ -250,7 +250,7 @@ fn create(s: &mut Session<'_>, options: &Options) -> Ran {
     Ok(())
 }
 
-/// Java's tool looks at values before it asks, and finds the same fault under another name.
+/// Java's tool validates config values locally, so it reports an invalid value as a `ConfigException`.
 fn refused_setting(error: ClientError) -> Exception {
     let is_value = error.code == ErrorCode::INVALID_CONFIG && error.message.starts_with("Invalid value ");
     let refusal = Exception::from(error);
@@ -297,14 +297,14 @@ fn delete(s: &mut Session<'_>, options: &Options) -> Ran {
     Ok(())
 }
 
-/// All topics that the cluster tells of, by name.
+/// Lists the cluster's topics, sorted by name.
 fn listings(s: &mut Session<'_>, options: &Options) -> Ran<Vec<TopicListing>> {
     let internal = !options.has("exclude-internal");
     let asked = s.ask(|admin, now| admin.list_topics(now, internal))?;
     Ok(got(result_of!(asked, Topics))?)
 }
 
-/// The names that the options select, sorted.
+/// Returns the sorted topic names that the options select.
 fn topic_names(s: &mut Session<'_>, options: &Options) -> Ran<Vec<String>> {
     let exclude = options.has("exclude-internal");
     let names = listings(s, options)?.into_iter().map(|topic| topic.name);
@@ -315,7 +315,7 @@ fn topic_names(s: &mut Session<'_>, options: &Options) -> Ran<Vec<String>> {
     })
 }
 
-/// The same; a topic that is named must be there.
+/// Like `topic_names`, but fails if `--topic` matches nothing, unless `--if-exists` is given.
 fn existing_topics(s: &mut Session<'_>, options: &Options) -> Ran<Vec<String>> {
     let names = topic_names(s, options)?;
     let asked = options.value("topic")?.filter(|topic| !topic.is_empty());
@@ -345,7 +345,7 @@ fn describe(s: &mut Session<'_>, options: &Options) -> Ran {
     for (name, topic) in result_of!(asked, TopicDescriptions) {
         let mut topic = got(topic)?;
         if id.is_some() {
-            // Topics are described by id through Metadata, which knows no eligible leader replicas.
+            // Java describes topics by id through Metadata, which does not report eligible leader replicas.
             topic.partitions.iter_mut().for_each(|p| (p.elr, p.last_known_elr) = (None, None));
         }
         described.insert(name, topic);
@@ -400,7 +400,7 @@ fn topics_of_id(s: &mut Session<'_>, options: &Options, id: Uuid) -> Ran<Vec<Str
     }
 }
 
-/// The reassignments under way. A cluster that cannot tell has none.
+/// Lists ongoing reassignments. Returns none if the request is unsupported or unauthorized.
 fn reassignments(
     s: &mut Session<'_>,
     partitions: Vec<TopicPartition>,
@@ -420,7 +420,7 @@ fn reassignments(
     }
 }
 
-/// What is printed of topics and partitions.
+/// Selects and prints the topics and partitions of `--describe`.
 struct Report<'a> {
     options: &'a Options,
     live: Vec<i32>,
@@ -501,7 +501,7 @@ impl<'a> Report<'a> {
     }
 }
 
-/// What is set, in the order of Java's map of a topic's settings.
+/// Returns the non-default configs, in the iteration order of Java's config map.
 fn in_java_order(config: &[ConfigEntry]) -> Vec<&ConfigEntry> {
     const DEFAULT: i8 = 5;
     let all = hash_order(DEFAULT_ROOM, config, |entry| hash_of_text(&entry.name));
@@ -517,7 +517,7 @@ fn min_in_sync(config: &[ConfigEntry]) -> Result<usize, Exception> {
     })
 }
 
-/// The replicas without those that a reassignment adds.
+/// Counts the replicas, excluding those that a reassignment is adding.
 fn replication_factor(partition: &PartitionDescription, reassignment: Option<&Reassignment>) -> usize {
     let moves = |reassignment: &&Reassignment| {
         let changing = |id| reassignment.adding.contains(id) || reassignment.removing.contains(id);

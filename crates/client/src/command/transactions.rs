@@ -1,4 +1,4 @@
-//! `kafka-transactions` (`TransactionsCommand.java`): the transactions of a cluster, and the end of those that hang.
+//! `kafka-transactions` (`TransactionsCommand.java`): inspects transactions and aborts hanging ones.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -92,7 +92,7 @@ const COMMANDS: &[Parser] = &[
     },
 ];
 
-/// What must be given with each command.
+/// Required options of each subcommand.
 const REQUIRED: [(&str, &[&str]); 6] = [
     ("list", &[]),
     ("describe", &["--transactional-id"]),
@@ -102,7 +102,7 @@ const REQUIRED: [(&str, &[&str]); 6] = [
     ("forceTerminateTransaction", &["--transactionalId"]),
 ];
 
-/// The most topics or partitions of one request.
+/// Maximum number of topics or partitions per request.
 const MAX_BATCH_SIZE: usize = 500;
 
 pub(super) fn run(s: &mut Session<'_>) -> Ran {
@@ -120,20 +120,20 @@ pub(super) fn run(s: &mut Session<'_>) -> Ran {
         return Err(failed(s, "Failed to load admin client properties", Some(path)));
     }
     let settings = s.settings(config)?;
-    s.connect(arguments.value("--bootstrap-server").expect("checked"), settings)?;
+    s.connect(arguments.value("--bootstrap-server").expect("required options were checked above"), settings)?;
     match arguments.command {
         "list" => list(s, &arguments),
-        "describe" => describe(s, arguments.value("--transactional-id").expect("checked")),
+        "describe" => describe(s, arguments.value("--transactional-id").expect("required options were checked above")),
         "describe-producers" => describe_producers(s, &arguments),
         "abort" => abort(s, &arguments),
         "find-hanging" => find_hanging(s, &arguments),
-        _ => force_terminate(s, arguments.value("--transactionalId").expect("checked")),
+        _ => force_terminate(s, arguments.value("--transactionalId").expect("required options were checked above")),
     }
 }
 
 // --- arguments
 
-/// What argparse4j checks besides: what is required, and what has to be a number.
+/// Performs argparse4j's remaining checks: required options and numeric types.
 fn check(arguments: &Arguments) -> Result<(), Unread> {
     if !arguments.has("--bootstrap-server") {
         return Err(unread("", "argument --bootstrap-server is required"));
@@ -165,7 +165,7 @@ fn number<T: core::str::FromStr>(a: &Arguments, name: &str, kind: &str) -> Resul
     text.parse().map(Some).map_err(|_| wrong())
 }
 
-/// A number that was checked before.
+/// Returns a numeric option that `check` has validated.
 fn checked<T: core::str::FromStr>(arguments: &Arguments, name: &str) -> Option<T> {
     arguments.value(name).and_then(|text| text.parse().ok())
 }
@@ -175,7 +175,7 @@ fn unread(command: &str, text: &str) -> Unread {
     arguments::misused(PROGRAM, usage, text)
 }
 
-/// `printErrorAndExit`, with what was caught if something was.
+/// Prints an error, with the message of its cause if there is one (`printErrorAndExit`).
 fn failed(s: &mut Session<'_>, text: &str, cause: Option<&str>) -> Stop {
     match cause {
         Some(cause) => s.complain(format!("{text}: {cause}. Enable debug logging for additional detail.")),
@@ -216,7 +216,7 @@ fn list(s: &mut Session<'_>, arguments: &Arguments) -> Ran {
 
 fn describe(s: &mut Session<'_>, id: &str) -> Ran {
     let asked = s.ask(|admin, now| admin.describe_transactions(now, &[id.to_string()]))?;
-    let result = result_of!(asked, TransactionDescriptions).remove(id).expect("it was asked for");
+    let result = result_of!(asked, TransactionDescriptions).remove(id).expect("every requested id has a result");
     let described =
         given(s, &format!("Failed to describe transaction state of transactional-id `{id}`"), result)?;
     let none = || "None".to_string();
@@ -252,7 +252,7 @@ fn describe(s: &mut Session<'_>, id: &str) -> Ran {
 fn describe_producers(s: &mut Session<'_>, arguments: &Arguments) -> Ran {
     let (partition, broker) = (partition_of(arguments), checked(arguments, "--broker-id"));
     let asked = s.ask(|admin, now| admin.describe_producers(now, vec![partition.clone()], broker))?;
-    let result = result_of!(asked, Producers).remove(&partition).expect("it was asked for");
+    let result = result_of!(asked, Producers).remove(&partition).expect("every requested partition has a result");
     let clause = broker.map_or_else(|| "leader".to_string(), |id| format!("broker {id}"));
     let text = format!("Failed to describe producers for partition {partition} on {clause}");
     let producers = given(s, &text, result)?;
@@ -295,7 +295,7 @@ fn abort(s: &mut Session<'_>, arguments: &Arguments) -> Ran {
             let Some(epoch) = checked::<i32>(arguments, "--coordinator-epoch") else {
                 return Err(failed(s, &missing("--coordinator-epoch"), None));
             };
-            // A producer whose first transaction hangs has met no coordinator: 0 is below every epoch.
+            // A producer whose first transaction hangs has no coordinator epoch yet, so use 0, the lowest.
             AbortSpec { partition, producer_id, producer_epoch, coordinator_epoch: epoch.max(0) }
         }
         (None, None) => {
@@ -310,10 +310,10 @@ fn abort(s: &mut Session<'_>, arguments: &Arguments) -> Ran {
     each.into_values().try_for_each(|result| given(s, &text, result))
 }
 
-/// The transaction that is open from this offset on.
+/// Finds the open transaction that starts at offset `start`.
 fn open_at(s: &mut Session<'_>, partition: TopicPartition, start: i64) -> Ran<AbortSpec> {
     let asked = s.ask(|admin, now| admin.describe_producers(now, vec![partition.clone()], None))?;
-    let result = result_of!(asked, Producers).remove(&partition).expect("it was asked for");
+    let result = result_of!(asked, Producers).remove(&partition).expect("every requested partition has a result");
     let text = format!("Failed to validate producer state for partition {partition}");
     let producers = given(s, &text, result)?;
     let Some(found) = producers.iter().find(|producer| producer.transaction_start == Some(start)) else {
@@ -332,13 +332,13 @@ fn open_at(s: &mut Session<'_>, partition: TopicPartition, start: i64) -> Ran<Ab
 
 fn force_terminate(s: &mut Session<'_>, id: &str) -> Ran {
     let asked = s.ask(|admin, now| admin.force_terminate_transaction(now, id))?;
-    let result = result_of!(asked, Done).remove(id).expect("it was asked for");
+    let result = result_of!(asked, Done).remove(id).expect("every requested id has a result");
     given(s, &format!("Failed to force terminate transactionalId `{id}`"), result)
 }
 
 // --- find-hanging
 
-/// A transaction that a partition knows.
+/// A transaction that is open on a partition.
 #[derive(Clone, Debug)]
 struct OpenTransaction {
     partition: TopicPartition,
@@ -371,7 +371,7 @@ fn find_hanging(s: &mut Session<'_>, arguments: &Arguments) -> Ran {
     Ok(())
 }
 
-/// The partitions of topics, or those of them that a broker has a replica of.
+/// Returns the partitions of `topics`; only those with a replica on `broker`, if it is given.
 fn partitions_of(s: &mut Session<'_>, topics: Vec<String>, broker: Option<i32>) -> Ran<Vec<TopicPartition>> {
     let mut partitions = Vec::new();
     for batch in topics.chunks(MAX_BATCH_SIZE) {
@@ -379,7 +379,7 @@ fn partitions_of(s: &mut Session<'_>, topics: Vec<String>, broker: Option<i32>) 
         let mut described = result_of!(asked, TopicDescriptions);
         let text = format!("Failed to describe {} topics", batch.len());
         for name in described_order(described.keys().cloned().collect::<Vec<_>>()) {
-            let topic = given(s, &text, described.remove(&name).expect("just listed"))?;
+            let topic = given(s, &text, described.remove(&name).expect("the name is a key of the descriptions"))?;
             let has = topic.partitions.iter().filter(|p| broker.is_none_or(|id| p.replicas.contains(&id)));
             partitions.extend(has.map(|p| TopicPartition::new(name.as_str(), p.partition)));
         }
@@ -387,7 +387,7 @@ fn partitions_of(s: &mut Session<'_>, topics: Vec<String>, broker: Option<i32>) 
     Ok(partitions)
 }
 
-/// What has been open for longer than any transaction should be.
+/// Returns open transactions whose last write is more than `limit_ms` ago.
 fn open_for_long(
     s: &mut Session<'_>,
     partitions: Vec<TopicPartition>,
@@ -413,7 +413,8 @@ fn open_for_long(
     Ok(found)
 }
 
-/// Those that no coordinator will end: it does not know the producer, or not that the partition takes part.
+/// Keeps the candidates that no coordinator will end, because it does not know the producer or that the
+/// partition is part of the transaction.
 fn hanging_of(s: &mut Session<'_>, candidates: Vec<OpenTransaction>) -> Ran<Vec<OpenTransaction>> {
     let producers: SortedSet<i64> = candidates.iter().map(|open| open.producer.id).collect();
     let filter = TransactionFilter {
@@ -447,12 +448,12 @@ fn hanging_of(s: &mut Session<'_>, candidates: Vec<OpenTransaction>) -> Ran<Vec<
 
 fn described(s: &mut Session<'_>, ids: Vec<String>) -> Ran<SortedMap<String, TransactionDescription>> {
     let asked = s.ask(|admin, now| admin.describe_transactions(now, &ids))?;
-    let AdminResult::TransactionDescriptions(each) = asked else { unreachable!("it was asked for") };
+    let AdminResult::TransactionDescriptions(each) = asked else { unreachable!("describeTransactions returns descriptions") };
     let mut found = SortedMap::new();
     for (id, result) in each {
         match result {
             Ok(description) => drop(found.insert(id, description)),
-            // It has expired meanwhile.
+            // The id has expired in the meantime.
             Err(error) if error.code == ErrorCode::TRANSACTIONAL_ID_NOT_FOUND => {}
             Err(error) => {
                 let cause = Exception::from(error);

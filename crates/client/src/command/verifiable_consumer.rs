@@ -1,5 +1,5 @@
-//! `kafka-verifiable-consumer` (`VerifiableConsumer.java`): a member of a group that tells what it is given, what it
-//! reads and what it commits, each as a line of JSON.
+//! `kafka-verifiable-consumer` (`VerifiableConsumer.java`): a group member that prints its assignments,
+//! records and commits as lines of JSON.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -61,10 +61,9 @@ const PARSERS: &[Parser] = &[Parser {
                            --bootstrap-server HOST1:PORT1[,HOST2:PORT2[...]]",
 }];
 
-/// What was read of a partition by one poll: offset, key and value of each record.
+/// The records that one poll returned for a partition: offset, key and value.
 type Read = Vec<(i64, Option<String>, Option<String>)>;
 
-/// The tool at work.
 #[derive(Clone)]
 pub(super) struct VerifiableConsumer {
     consumer: Consumer,
@@ -72,12 +71,12 @@ pub(super) struct VerifiableConsumer {
     max_messages: i64,
     verbose: bool,
     consumed: i64,
-    /// The offsets of the `commitSync` that is under way.
+    /// Offsets of the `commitSync` in progress.
     committing: Option<Vec<(TopicPartition, i64)>>,
     stop_asked: bool,
-    /// It closes, to exit with this.
+    /// The exit code, once the consumer is closing.
     closing: Option<i32>,
-    /// The outputs that were looked through for rebalances.
+    /// Number of outputs already scanned for rebalance events.
     told: usize,
 }
 
@@ -95,7 +94,7 @@ impl running::Work for VerifiableConsumer {
     }
 
     fn handle(&mut self, now: Now, input: &Input, codecs: &dyn Codecs, out: &mut Outputs) {
-        // The consumer tells of rebalances by events, whether the driver wants them or not.
+        // Rebalances are detected through events, so enable them even if the driver has not.
         let wanted = core::mem::replace(&mut out.events_wanted, true);
         let before = out.items.len();
         self.told = before;
@@ -166,7 +165,7 @@ impl VerifiableConsumer {
         })
     }
 
-    /// Whether there is more to do.
+    /// Advances the poll loop. Returns true if there is more to do.
     fn step(&mut self, now: Now, codecs: &dyn Codecs, out: &mut Outputs) -> bool {
         if let Some(offsets) = self.committing.take() {
             let Some(result) = self.consumer.take_commit_result() else {
@@ -205,7 +204,7 @@ impl VerifiableConsumer {
         });
         match polled {
             Err(error) => return self.fail(now, error, out),
-            // A poll that only went past the end of a transaction returns, too.
+            // A poll also returns if it only advanced past a transaction marker.
             Ok(0) if positions == self.positions() => return true,
             Ok(_) => self.consumer.end_poll(now),
         }
@@ -231,7 +230,7 @@ impl VerifiableConsumer {
         self.max_messages >= 0 && self.consumed >= self.max_messages
     }
 
-    /// Tells what was read, as far as the limit goes, and gives the offsets to commit.
+    /// Prints the polled records, up to `--max-messages`, and returns the offsets to commit.
     fn received(
         &mut self,
         now: Now,
@@ -264,7 +263,7 @@ impl VerifiableConsumer {
         hash_order(DEFAULT_ROOM, offsets, |(partition, _)| hash_of_partition(partition))
     }
 
-    /// Tells of the rebalances among the outputs since the last look.
+    /// Prints the rebalance events emitted since the last call.
     fn tell_rebalances(&mut self, now: Now, out: &mut Outputs) {
         let mut lines = Vec::new();
         for item in out.items.get(self.told..).unwrap_or_default() {
@@ -288,7 +287,7 @@ impl VerifiableConsumer {
         self.told = out.items.len();
     }
 
-    /// What is thrown is logged, and ends the loop.
+    /// Logs the exception and ends the poll loop.
     fn fail(&mut self, now: Now, error: ClientError, out: &mut Outputs) -> bool {
         let text = "Error during processing, terminating consumer process: ";
         Terminal { now, out }.log_error(text, LOGGER, Some(&error.into()));
@@ -296,7 +295,7 @@ impl VerifiableConsumer {
     }
 
     fn close(&mut self, code: i32, now: Now, out: &mut Outputs) -> bool {
-        // Java's process ends by the signal, if there was one.
+        // After SIGTERM, Java's process exits with the signal's code.
         self.closing = Some(if self.stop_asked { super::TERMINATED } else { code });
         self.consumer.begin_close(now, out);
         false

@@ -1,9 +1,9 @@
-//! The settings of Kafka's clients: names, defaults, checks (`ProducerConfig`, `ConsumerConfig`, `AdminClientConfig`
-//! of 4.3).
+//! Client settings: names, defaults and validation (`ProducerConfig`, `ConsumerConfig` and
+//! `AdminClientConfig` of Kafka 4.3).
 //!
-//! A client's settings come as text by name. What Kafka does not know is refused with the nearest name that it does;
-//! values are checked as Kafka's `ConfigDef` checks them, in its words. Settings that only concern what a state
-//! machine has not (socket buffers, metrics, serializers) are accepted and mean nothing.
+//! Settings are given as strings by name. An unknown name is rejected with a suggestion, and values are
+//! validated with the rules and messages of Kafka's `ConfigDef`. Settings that do not apply to a state
+//! machine (socket buffers, metrics, serializers) are accepted and ignored.
 
 mod table;
 mod typed;
@@ -18,10 +18,10 @@ pub use typed::{
     Acks, AdminConfig, CommonConfig, ConsumerConfig, GroupProtocol, Isolation, OffsetReset, ProducerConfig,
 };
 
-/// Settings by name, as text.
+/// Setting values by name.
 pub type Settings = SortedMap<String, String>;
 
-/// Whose settings they are.
+/// The kind of client that settings belong to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ClientKind {
     /// `ProducerConfig`.
@@ -32,47 +32,41 @@ pub enum ClientKind {
     Admin,
 }
 
-/// Why settings were refused.
+/// The reason that settings were rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigError {
-    /// No client of this kind has a setting of that name.
+    /// This kind of client has no setting of that name.
     #[error("unknown setting {name}{}", hint(nearest))]
     Unknown {
-        /// The name.
         name: String,
-        /// The nearest name that is known, if any is near.
+        /// The most similar known name, if there is one.
         nearest: Option<&'static str>,
     },
-    /// Kafka knows the setting, these clients do not act on it.
+    /// Kafka has the setting, but these clients do not implement it.
     #[error("the setting {name} is not supported")]
     Unsupported {
-        /// The name.
         name: String,
     },
-    /// Kafka's ConfigDef refuses the value.
+    /// Kafka's `ConfigDef` rejects the value.
     #[error("Invalid value {value} for configuration {name}: {why}")]
     Invalid {
-        /// The name.
         name: String,
-        /// The value.
         value: String,
-        /// In Kafka's words.
+        /// Kafka's message.
         why: String,
     },
-    /// Settings that the protocol of the group rules out.
+    /// Settings that are not allowed with the configured `group.protocol`.
     #[error("{names} cannot be set when group.protocol={protocol}")]
     NotWithProtocol {
-        /// The settings.
         names: String,
-        /// The protocol.
         protocol: &'static str,
     },
-    /// Settings contradict one another, or what the client is for.
+    /// Settings contradict each other, or the way the client is used.
     #[error("{why}")]
     Contradiction {
-        /// The one that stands in the way.
+        /// The setting to blame.
         setting: &'static str,
-        /// In Kafka's words.
+        /// Kafka's message.
         why: Cow<'static, str>,
     },
 }
@@ -82,7 +76,7 @@ impl ConfigError {
         ConfigError::Contradiction { setting, why: why.into() }
     }
 
-    /// The setting that is refused.
+    /// Returns the name of the rejected setting.
     pub fn setting(&self) -> &str {
         match self {
             ConfigError::Unknown { name, .. }
@@ -98,20 +92,20 @@ fn hint(nearest: &Option<&'static str>) -> String {
     nearest.map_or(String::new(), |name| alloc::format!("; did you mean {name}?"))
 }
 
-/// The setting of that name, if this kind of client has it.
+/// Looks up a setting of this kind of client.
 pub fn setting(kind: ClientKind, name: &str) -> Option<&'static Setting> {
     SETTINGS.iter().find(|setting| setting.name == name && setting.belongs_to(kind))
 }
 
-/// The names of a kind of client's settings.
+/// Returns the names of all settings of this kind of client.
 pub fn names(kind: ClientKind) -> impl Iterator<Item = &'static str> {
     SETTINGS.iter().filter(move |setting| setting.belongs_to(kind)).map(|setting| setting.name)
 }
 
-/// Checks one setting by itself.
+/// Validates one setting in isolation.
 pub fn check(kind: ClientKind, name: &str, value: &str) -> Result<(), ConfigError> {
     let Some(setting) = setting(kind, name) else {
-        // Connections are plain: there is nobody whom these could concern.
+        // Only plaintext connections are supported.
         if name.starts_with("ssl.") || name.starts_with("sasl.") {
             return Err(ConfigError::Unsupported { name: name.to_string() });
         }

@@ -1,53 +1,51 @@
-//! Every setting of the three clients, as Kafka 4.3 has it.
+//! Definitions of all producer, consumer and admin settings of Kafka 4.3.
 
 use alloc::format;
 use alloc::string::ToString;
 
 use super::{ClientKind, ConfigError};
 
-/// What a value must be.
+/// The type and valid range of a setting's value.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Kind {
-    /// An INT of at least this.
+    /// An INT with this minimum.
     Int(i64),
-    /// An INT from this to that.
+    /// An INT in this inclusive range.
     IntWithin(i64, i64),
     /// `compression.gzip.level`: an INT from 1 to 9, or -1.
     GzipLevel,
-    /// A LONG of at least this.
+    /// A LONG with this minimum.
     Long(i64),
-    /// BOOLEAN.
     Bool,
-    /// One of these.
+    /// One of these strings.
     OneOf(&'static [&'static str]),
-    /// One of these, whatever the case.
+    /// One of these strings, ignoring case.
     AnyCase(&'static [&'static str]),
-    /// A text.
+    /// Any string.
     Text,
-    /// A text that says something.
+    /// A non-empty string.
     NonEmpty,
-    /// `group.instance.id`: a text that could be the name of a topic.
+    /// `group.instance.id`: a string that is a valid topic name.
     InstanceId,
     /// `auto.offset.reset`.
     Reset,
-    /// Accepted, and means nothing here.
+    /// Accepted and ignored.
     NoEffect,
     /// Known to Kafka; only the default is accepted.
     Unsupported,
 }
 
-/// A setting.
+/// Definition of a client setting.
 #[derive(Clone, Copy, Debug)]
 pub struct Setting {
-    /// Its name.
     pub name: &'static str,
-    /// Its default; absent where Kafka has none, or null.
+    /// `None` if Kafka's default is null or there is none.
     pub default: Option<&'static str>,
     kinds: u8,
     pub(super) kind: Kind,
 }
 
-/// The only partitioner that Kafka brings along besides the one that it has built in.
+/// The only partitioner class that ships with Kafka, besides the built-in default.
 const ROUND_ROBIN: &str = "org.apache.kafka.clients.producer.RoundRobinPartitioner";
 
 const P: u8 = 1;
@@ -56,7 +54,7 @@ const A: u8 = 4;
 const ALL: u8 = P | C | A;
 
 impl Setting {
-    /// Whether this kind of client has it.
+    /// True if this kind of client has the setting.
     pub fn belongs_to(&self, kind: ClientKind) -> bool {
         let bit = match kind {
             ClientKind::Producer => P,
@@ -66,7 +64,7 @@ impl Setting {
         self.kinds & bit != 0
     }
 
-    /// The words that it takes, if it takes words only.
+    /// Returns the allowed values of an enumerated or boolean setting; empty for other settings.
     pub fn words(&self) -> &'static [&'static str] {
         match self.kind {
             Kind::OneOf(words) | Kind::AnyCase(words) => words,
@@ -75,7 +73,7 @@ impl Setting {
         }
     }
 
-    /// The least number that it takes, if it takes numbers.
+    /// Returns the smallest allowed non-negative value of an INT or LONG setting that has only a lower bound.
     pub fn least(&self) -> Option<i64> {
         match self.kind {
             Kind::Int(least) | Kind::Long(least) => Some(least.max(0)),
@@ -83,7 +81,7 @@ impl Setting {
         }
     }
 
-    /// Whether the value is one that Kafka accepts.
+    /// Validates a value as Kafka does.
     pub fn check(&self, value: &str) -> Result<(), ConfigError> {
         let value = value.trim();
         let why = match self.kind {

@@ -1,4 +1,4 @@
-//! The settings as the clients use them.
+//! Typed client configs, parsed from string settings.
 
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
@@ -14,7 +14,7 @@ use crate::metadata::MetadataSettings;
 use crate::mutant::Mutants;
 use crate::net::NetSettings;
 
-/// Text settings of one client, each checked, with their defaults.
+/// One client's validated settings, with fallback to the defaults.
 struct Values<'a> {
     kind: ClientKind,
     given: &'a Settings,
@@ -34,7 +34,7 @@ impl<'a> Values<'a> {
     }
 
     fn long(&self, name: &str) -> i64 {
-        self.text(name).and_then(|text| text.parse().ok()).expect("checked, and every number has a default")
+        self.text(name).and_then(|text| text.parse().ok()).expect("numeric settings are validated and have a default")
     }
 
     fn millis(&self, name: &str) -> Nanos {
@@ -52,7 +52,7 @@ impl<'a> Values<'a> {
     }
 }
 
-/// What all clients have.
+/// Settings shared by all clients.
 #[derive(Clone, Debug)]
 pub struct CommonConfig {
     /// `client.id`, if given.
@@ -73,7 +73,7 @@ pub struct CommonConfig {
     pub rebootstrap: bool,
     /// `metadata.recovery.rebootstrap.trigger.ms`.
     pub rebootstrap_after: Nanos,
-    /// Bugs that are switched on: no setting. None unless set.
+    /// Enabled mutants (injected bugs). Not a Kafka setting; empty by default.
     pub mutants: Mutants,
 }
 
@@ -100,7 +100,7 @@ impl CommonConfig {
         }
     }
 
-    /// What [`crate::net`] needs to know.
+    /// Returns the settings for [`crate::net`].
     pub fn net(&self, default_client_id: &str, max_in_flight: usize) -> NetSettings {
         NetSettings {
             client_id: self.client_id.clone().unwrap_or_else(|| default_client_id.into()),
@@ -113,7 +113,7 @@ impl CommonConfig {
         }
     }
 
-    /// What [`crate::metadata`] needs to know.
+    /// Returns the settings for [`crate::metadata`].
     pub fn metadata(&self, allow_auto_create: bool) -> MetadataSettings {
         MetadataSettings {
             max_age: self.metadata_max_age,
@@ -124,10 +124,10 @@ impl CommonConfig {
     }
 }
 
-/// What a producer waits for.
+/// The acknowledgement that a producer waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Acks {
-    /// `0`: nothing.
+    /// `0`: none.
     None,
     /// `1`: the leader's append.
     Leader,
@@ -136,7 +136,7 @@ pub enum Acks {
 }
 
 impl Acks {
-    /// As in Produce requests.
+    /// Returns the value used in Produce requests.
     pub fn code(self) -> i16 {
         match self {
             Acks::None => 0,
@@ -149,7 +149,6 @@ impl Acks {
 /// A producer's settings.
 #[derive(Clone, Debug)]
 pub struct ProducerConfig {
-    /// What all clients have.
     pub common: CommonConfig,
     /// `acks`.
     pub acks: Acks,
@@ -159,11 +158,11 @@ pub struct ProducerConfig {
     pub buffer_memory: u64,
     /// `compression.type`.
     pub compression: Compression,
-    /// The level of the codec, if it has one.
+    /// Compression level, if one is configured for the codec.
     pub compression_level: Option<i32>,
     /// `delivery.timeout.ms`.
     pub delivery_timeout: Nanos,
-    /// `enable.idempotence`, as far as the other settings allow it.
+    /// `enable.idempotence`, unless other settings disable it.
     pub idempotence: bool,
     /// `linger.ms`.
     pub linger: Nanos,
@@ -175,7 +174,7 @@ pub struct ProducerConfig {
     pub max_request_size: usize,
     /// `partitioner.adaptive.partitioning.enable`.
     pub adaptive_partitioning: bool,
-    /// `partitioner.availability.timeout.ms`; zero: never.
+    /// `partitioner.availability.timeout.ms`; zero disables it.
     pub availability_timeout: Nanos,
     /// `partitioner.ignore.keys`.
     pub ignore_keys: bool,
@@ -190,7 +189,7 @@ pub struct ProducerConfig {
 }
 
 impl ProducerConfig {
-    /// From text.
+    /// Validates and parses string settings.
     pub fn parse(given: &Settings) -> Result<ProducerConfig, ConfigError> {
         let values = Values::new(ClientKind::Producer, given)?;
         let acks = match values.text("acks") {
@@ -201,7 +200,7 @@ impl ProducerConfig {
         let compression = values
             .text("compression.type")
             .and_then(Compression::from_name)
-            .expect("checked, with a default");
+            .expect("compression.type is validated and has a default");
         let level = match compression {
             Compression::Gzip => {
                 Some(values.long("compression.gzip.level") as i32).filter(|&level| level >= 0)
@@ -216,7 +215,7 @@ impl ProducerConfig {
             batch_size: values.long("batch.size") as usize,
             buffer_memory: values.long("buffer.memory") as u64,
             compression,
-            // Kafka's default levels are the codecs' own.
+            // Kafka's default levels equal the codecs' defaults.
             compression_level: level.filter(|_| given.contains_key(&level_name(compression))),
             delivery_timeout: values.millis("delivery.timeout.ms"),
             idempotence: false,
@@ -239,7 +238,7 @@ impl ProducerConfig {
     }
 
     fn settle_delivery_timeout(&mut self, given: &Settings) -> Result<(), ConfigError> {
-        // Java adds them up as INTs that do not overflow.
+        // Java caps the sum at the largest INT.
         let longest = Nanos::from_millis(i32::MAX as u64);
         self.linger = self.linger.min(longest);
         let least = Nanos(self.linger.0 + self.common.request_timeout.0).min(longest);
@@ -255,8 +254,9 @@ impl ProducerConfig {
         Ok(())
     }
 
-    /// Idempotence is on unless other settings rule it out; who asks for both is refused, and so is who wants more
-    /// requests in flight than brokers remember (`postProcessAndValidateIdempotenceConfigs`).
+    /// Enables idempotence unless other settings rule it out. That conflict is an error if idempotence was
+    /// set explicitly, as is allowing more requests in flight than brokers track
+    /// (`postProcessAndValidateIdempotenceConfigs`).
     fn settle_idempotence(&mut self, values: &Values<'_>, given: &Settings) -> Result<(), ConfigError> {
         const MOST_IN_FLIGHT: usize = 5;
         let wanted = values.flag("enable.idempotence");
@@ -304,12 +304,12 @@ fn level_name(compression: Compression) -> String {
 pub enum Isolation {
     /// Up to the high watermark.
     ReadUncommitted,
-    /// Up to the last stable offset, without what was aborted.
+    /// Up to the last stable offset, excluding aborted records.
     ReadCommitted,
 }
 
 impl Isolation {
-    /// As in Fetch and ListOffsets requests.
+    /// Returns the value used in Fetch and ListOffsets requests.
     pub fn code(self) -> i8 {
         match self {
             Isolation::ReadUncommitted => 0,
@@ -325,17 +325,16 @@ pub enum OffsetReset {
     Latest,
     /// `earliest`.
     Earliest,
-    /// `none`: an exception.
+    /// `none`: fail with an exception.
     None,
-    /// `by_duration:P…`: records of so many milliseconds ago.
+    /// `by_duration:P…`: start at the records from `ms` milliseconds ago.
     ByDuration {
-        /// Milliseconds.
         ms: i64,
     },
 }
 
 impl OffsetReset {
-    /// From text.
+    /// Parses a value of `auto.offset.reset`.
     pub fn parse(text: &str) -> Option<OffsetReset> {
         match text {
             "latest" => Some(OffsetReset::Latest),
@@ -349,7 +348,7 @@ impl OffsetReset {
     }
 }
 
-/// Milliseconds of a duration such as `P1DT2H3M4.5S`, which must not be negative.
+/// Parses a non-negative ISO 8601 duration such as `P1DT2H3M4.5S` into milliseconds.
 fn iso_duration_ms(text: &str) -> Option<i64> {
     let text = text.strip_prefix('P')?;
     let (days, time) = match text.split_once('T') {
@@ -395,7 +394,6 @@ pub enum GroupProtocol {
 /// A consumer's settings.
 #[derive(Clone, Debug)]
 pub struct ConsumerConfig {
-    /// What all clients have.
     pub common: CommonConfig,
     /// `allow.auto.create.topics`.
     pub allow_auto_create: bool,
@@ -444,7 +442,7 @@ pub struct ConsumerConfig {
 }
 
 impl ConsumerConfig {
-    /// From text.
+    /// Validates and parses string settings.
     pub fn parse(given: &Settings) -> Result<ConsumerConfig, ConfigError> {
         let values = Values::new(ClientKind::Consumer, given)?;
         let protocol = match values.text("group.protocol") {
@@ -491,7 +489,7 @@ impl ConsumerConfig {
             reset: values
                 .text("auto.offset.reset")
                 .and_then(OffsetReset::parse)
-                .expect("checked, with a default"),
+                .expect("auto.offset.reset is validated and has a default"),
             check_crcs: values.flag("check.crcs"),
             rack: values.text("client.rack").filter(|rack| !rack.is_empty()).map(Arc::from),
             api_timeout: values.millis("default.api.timeout.ms"),
@@ -509,7 +507,8 @@ impl ConsumerConfig {
         })
     }
 
-    /// An instance id has to be fit for a topic's name, too (`JoinGroupRequest.validateGroupInstanceId`).
+    /// Checks that an instance id follows the rules for topic names
+    /// (`JoinGroupRequest.validateGroupInstanceId`).
     fn check_instance(id: &str) -> Result<(), ConfigError> {
         const LONGEST: usize = 249;
         let is_legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
@@ -527,7 +526,7 @@ impl ConsumerConfig {
         Err(ConfigError::Invalid { name: "group.instance.id".into(), value: id.into(), why })
     }
 
-    /// Settings that mean nothing to a protocol of groups are refused (KIP-848).
+    /// Rejects settings that do not apply to the chosen group protocol (KIP-848).
     fn check_protocol(protocol: GroupProtocol, given: &Settings) -> Result<(), ConfigError> {
         let (unsupported, protocol): (&[&str], _) = match protocol {
             GroupProtocol::Classic => (&["group.remote.assignor"], "CLASSIC"),
@@ -564,7 +563,6 @@ impl ConsumerConfig {
 /// An admin client's settings.
 #[derive(Clone, Debug)]
 pub struct AdminConfig {
-    /// What all clients have.
     pub common: CommonConfig,
     /// `default.api.timeout.ms`.
     pub api_timeout: Nanos,
@@ -573,7 +571,7 @@ pub struct AdminConfig {
 }
 
 impl AdminConfig {
-    /// From text.
+    /// Validates and parses string settings.
     pub fn parse(given: &Settings) -> Result<AdminConfig, ConfigError> {
         let values = Values::new(ClientKind::Admin, given)?;
         let mut config = AdminConfig {
@@ -589,7 +587,7 @@ impl AdminConfig {
                      request.timeout.ms.",
                 ));
             }
-            // What was not asked for gives way.
+            // Adjust the timeout that was not set explicitly.
             if given.contains_key("default.api.timeout.ms") {
                 config.common.request_timeout = config.api_timeout;
             } else {
@@ -633,7 +631,7 @@ mod tests {
         assert_eq!(config.delivery_timeout, Nanos::from_millis(200_005));
     }
 
-    /// What Kafka 4.3.1's `ProducerConfig` says to these.
+    /// Expected results come from Kafka 4.3.1's `ProducerConfig`.
     #[test]
     fn idempotence_gives_way_unless_it_was_asked_for_or_too_much_is_in_flight() {
         let parse = |pairs: &[(&str, &str)]| {

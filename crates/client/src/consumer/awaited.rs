@@ -1,4 +1,4 @@
-//! Skips the search for partitions to ask about while none of their leaders can be asked.
+//! Skips the scan for partitions that need a request while none of their leaders is ready.
 //!
 //! A consumer of thousands of partitions connects to all their leaders at once. Each connection event would otherwise go
 //! through all partitions, only to find that every leader is still in its handshake.
@@ -12,7 +12,7 @@ use super::Call;
 use crate::io::Outputs;
 use crate::net::NetworkClient;
 
-/// The leaders of partitions that wait for nothing but a connection.
+/// Leaders of the partitions that are waiting only for a connection.
 #[derive(Clone, Debug, Default)]
 pub(super) struct AwaitedLeaders {
     leaders: Vec<i32>,
@@ -30,13 +30,14 @@ impl AwaitedLeaders {
         }
     }
 
-    /// Forgets the leaders, because a partition has changed.
+    /// Clears the leaders; called when a partition has changed.
     #[inline]
     pub fn forget(&mut self) {
         self.leaders.clear();
     }
 
-    /// Returns whether the same partitions still wait for the same leaders, and keeps connecting to these.
+    /// Returns true if the same partitions are still waiting for the same leaders, and keeps connecting to
+    /// those.
     #[inline]
     pub fn still_waits(
         &mut self,

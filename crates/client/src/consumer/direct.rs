@@ -1,4 +1,5 @@
-//! Fetch requests and answers in the form that nearly all have, without a message in between ([`wire::direct`]).
+//! Fast path for Fetch requests and responses of the common form, which skips the generic message types
+//! (`wire::fast_path`).
 
 use alloc::vec::Vec;
 
@@ -9,16 +10,16 @@ use wire::{ErrorCode, Reader, Rope, Uuid};
 use super::Consumer;
 use super::session::NextFetch;
 
-/// Reads an answer, header included; whether it has the usual form.
+/// Parses a response, including its header. Returns false if it needs the general path.
 pub(super) fn read_answer(frame: &Rope, version: i16, response: &mut fetch::Response) -> bool {
     let mut reader = Reader::new(frame);
-    // The header: a correlation id, which the connection has checked, and no tagged field.
+    // Header: the correlation id, already checked by the connection, and no tagged fields.
     let is_usual = version == fetch::VERSION && reader.i32().is_ok() && reader.u8() == Ok(0);
     is_usual && response.read(&mut reader).is_some()
 }
 
 impl Consumer {
-    /// The topic of all that the request names, if it has the usual form.
+    /// Returns the request's only topic if the request qualifies for the fast path.
     pub(super) fn usual_topic(&self, next: &NextFetch, version: i16) -> Option<Uuid> {
         let topic = next.send.first().map_or(Uuid::ZERO, |(_, wanted)| wanted.topic_id);
         let is_usual = version == fetch::VERSION
@@ -29,7 +30,7 @@ impl Consumer {
         is_usual.then_some(topic)
     }
 
-    /// What makes the request a frame.
+    /// Returns the function that encodes the request as a frame.
     pub(super) fn usual_request<'n>(
         &self,
         topic: Uuid,
@@ -55,13 +56,13 @@ impl Consumer {
                 log_start_offset: -1,
                 max_bytes,
             });
-            fetch::request(correlation, client_id, &head, topic, asks).expect("it was looked at")
+            fetch::request(correlation, client_id, &head, topic, asks).expect("the request was checked to qualify for the fast path")
         }
     }
 
-    /// Takes an answer that has the usual form.
+    /// Handles a response that was parsed on the fast path.
     pub(super) fn fetched_as_usual(&mut self, now: Instant, node: i32, response: &mut fetch::Response) {
-        let source = self.sources.get_mut(&node).expect("who was asked is a source");
+        let source = self.sources.get_mut(&node).expect("a broker that was fetched from has a source entry");
         source.session.answered(ErrorCode::NONE, response.session_id);
         let Some(topic) = self.net.metadata.topic_with_id(response.topic_id) else { return };
         for partition in &mut response.partitions {

@@ -1,4 +1,4 @@
-//! What one fetch brought of one partition, until it is consumed (`CompletedFetch.java`).
+//! Fetched data of one partition, buffered until it is consumed (`CompletedFetch.java`).
 
 use alloc::boxed::Box;
 use alloc::format;
@@ -13,34 +13,33 @@ use super::Key;
 use crate::error::ClientError;
 use crate::event::TopicPartition;
 
-/// The most that a batch may become when it is decompressed. Kafka has no bound; a bomb must not end the process.
+/// Maximum decompressed size of a batch. Kafka has no limit, but a decompression bomb must not kill the
+/// process.
 const MAX_DECOMPRESSED: usize = 256 << 20;
 
-/// Fetched batches of a partition.
 #[derive(Clone, Debug)]
 pub(super) struct Fetched {
     pub key: Key,
-    /// The offset at which the next record must be, or after which it must lie.
+    /// Lowest offset that the next returned record may have.
     pub next_offset: i64,
-    /// The leader epoch of the last batch that was looked at.
+    /// Leader epoch of the last batch that was read.
     pub last_epoch: Option<i32>,
     rest: Rope,
-    /// The batch in which a poll has reached its limit, and what is left of it.
+    /// Batch in which a poll reached its limit, with the position of its unread records.
     interrupted: Option<Box<(Records, Unread)>>,
-    /// Absent if there are none, or when reading uncommitted.
+    /// `None` if there are no aborted transactions, or with read_uncommitted.
     aborted: Option<Box<Aborted>>,
 }
 
-/// Transactions that were aborted.
 #[derive(Clone, Debug)]
 struct Aborted {
-    /// Those that have not begun where the consumer is, the first one last.
+    /// Aborted transactions that start after the current position, in descending order.
     ahead: Vec<AbortedTransaction>,
-    /// Who is in one there.
+    /// Producers with an aborted transaction open at the current position.
     producers: SortedSet<i64>,
 }
 
-/// Whether records of a batch are for the application.
+/// Whether the records of a batch are returned to the application.
 enum Take {
     Records,
     Skip,
@@ -56,7 +55,8 @@ impl Fetched {
         Fetched { key, next_offset: offset, last_epoch: None, rest: records, interrupted: None, aborted }
     }
 
-    /// Hands at most `limit` records to `sink`, and says how many. Fewer than `limit`: all is consumed.
+    /// Passes at most `limit` records to `sink` and returns their number. Fewer than `limit` means that
+    /// everything is consumed.
     #[inline(never)]
     pub fn take(
         &mut self,
@@ -81,7 +81,7 @@ impl Fetched {
                 && let Some(record) = iter.next()
             {
                 let record = record.map_err(|error| corrupt(partition, error))?;
-                // Batches come whole: what lies before the position was consumed already.
+                // A batch may start before the position; skip the records that were already consumed.
                 if record.offset >= self.next_offset {
                     sink(partition, &record);
                     self.next_offset = record.offset.saturating_add(1);
@@ -99,7 +99,6 @@ impl Fetched {
         Ok(limit - room)
     }
 
-    /// Whether nothing is left.
     pub fn is_consumed(&self) -> bool {
         self.interrupted.is_none() && self.rest.is_empty()
     }
@@ -130,7 +129,7 @@ impl Fetched {
     ) -> Result<Option<Records>, ClientError> {
         loop {
             let Some(batch) = Batch::take_first(&mut self.rest) else {
-                // A batch that was cut off at the end is fetched again.
+                // A partial batch at the end is fetched again.
                 self.rest = Rope::new();
                 return Ok(None);
             };
@@ -154,7 +153,7 @@ impl Fetched {
         }
     }
 
-    /// Control batches are nobody's; with read_committed, neither are those of aborted transactions (KIP-98).
+    /// Skips control batches and, with read_committed, batches of aborted transactions (KIP-98).
     fn judge(
         &mut self,
         batch: &Batch,
@@ -164,7 +163,7 @@ impl Fetched {
         let control = header.attributes.is_control();
         if let Some(aborted) = self.aborted.as_mut().filter(|_| header.producer_id >= 0) {
             while aborted.ahead.last().is_some_and(|next| next.first_offset <= header.last_offset()) {
-                let next = aborted.ahead.pop().expect("just seen");
+                let next = aborted.ahead.pop().expect("the loop condition found an aborted transaction");
                 aborted.producers.insert(next.producer_id);
             }
             if control {

@@ -1,4 +1,4 @@
-//! Fetch requests and their answers (`AbstractFetch.java`, `FetchCollector.java`).
+//! Fetch requests and responses (`AbstractFetch.java`, `FetchCollector.java`).
 
 use alloc::borrow::Cow;
 use alloc::string::ToString;
@@ -24,7 +24,7 @@ use crate::metadata::Broker;
 use crate::mutant::Mutant;
 use crate::net::{Done, NotReady, Outcome, SendOptions};
 
-/// The latest version that names topics.
+/// Last version that identifies topics by name.
 const LAST_WITH_NAMES: i16 = 12;
 
 impl Consumer {
@@ -42,7 +42,7 @@ impl Consumer {
             match self.net.ready(now, node, out) {
                 Ok(()) => {}
                 Err(NotReady::Waits) => continue,
-                // The leader is gone, and nobody has said yet who comes after it.
+                // The leader is gone and its successor is not known yet.
                 Err(NotReady::Unknown) => {
                     self.leave_preferred(|preferred, _| preferred == node);
                     self.net.metadata.request_update();
@@ -57,7 +57,7 @@ impl Consumer {
                 let topic_id = metadata.topic(key.0).id;
                 Some(Wanted { topic_id, offset: position.offset, leader_epoch: position.current.epoch })
             };
-            let source = self.sources.get_mut(&node).expect("just listed");
+            let source = self.sources.get_mut(&node).expect("the node was taken from the sources above");
             if let Some(next) = source.session.build(wanted) {
                 source.pending = true;
                 self.send_fetch(now, node, &next, Call::Fetch, out);
@@ -98,7 +98,7 @@ impl Consumer {
     fn fetch_topics(&self, next: &NextFetch, named: bool) -> Vec<FetchTopic<'static>> {
         let mut topics: Vec<FetchTopic<'static>> = Vec::new();
         let mut last: Option<(crate::metadata::TopicIndex, Uuid)> = None;
-        // Keys ascend by topic, so that each topic comes once.
+        // Keys are sorted by topic, so each topic appears once.
         for &(key, wanted) in &next.send {
             if last != Some((key.0, wanted.topic_id)) {
                 last = Some((key.0, wanted.topic_id));
@@ -108,7 +108,7 @@ impl Consumer {
                     partitions: Vec::new(),
                 });
             }
-            topics.last_mut().expect("just pushed").partitions.push(FetchPartition {
+            topics.last_mut().expect("the key's topic was pushed above").partitions.push(FetchPartition {
                 partition: key.1,
                 current_leader_epoch: wanted.leader_epoch,
                 fetch_offset: wanted.offset,
@@ -135,7 +135,7 @@ impl Consumer {
     pub(super) fn close_sessions(&mut self, now: Instant, out: &mut Outputs) {
         let nodes: Vec<i32> = self.sources.keys().copied().collect();
         for node in nodes {
-            let source = self.sources.get_mut(&node).expect("just listed");
+            let source = self.sources.get_mut(&node).expect("the node was taken from the sources above");
             let Some((session_id, epoch)) = source.session.close().filter(|_| self.net.is_ready(node)) else {
                 continue;
             };
@@ -164,7 +164,7 @@ impl Consumer {
 
     #[inline(never)]
     fn fetch_done(&mut self, now: Now, done: &Done<Call>, out: &mut Outputs) {
-        let source = self.sources.get_mut(&done.node).expect("who was asked is a source");
+        let source = self.sources.get_mut(&done.node).expect("a broker that was fetched from has a source entry");
         source.pending = false;
         let Outcome::Answered(frame) = &done.outcome else {
             source.session.begin_again();
@@ -187,7 +187,7 @@ impl Consumer {
 
     #[inline(never)]
     fn fetch_answered(&mut self, now: Now, node: i32, response: FetchResponse<'_>, out: &mut Outputs) {
-        let source = self.sources.get_mut(&node).expect("who was asked is a source");
+        let source = self.sources.get_mut(&node).expect("a broker that was fetched from has a source entry");
         let error = ErrorCode(response.error_code);
         if !source.session.answered(error, response.session_id) {
             out.event(|| ClientEvent::RequestFailed { api: "Fetch", error: error.name() });
@@ -272,8 +272,8 @@ impl Consumer {
         if data.records.is_empty() {
             return;
         }
-        let source = self.sources.get_mut(&node).expect("who was asked is a source");
-        // After a seek, what was asked for before it is not wanted any more.
+        let source = self.sources.get_mut(&node).expect("a broker that was fetched from has a source entry");
+        // Discard data that was requested before a seek.
         let asked = source.session.asked(key).map(|wanted| wanted.offset);
         if state.node != Some(node) || asked != Some(offset) {
             return;
@@ -306,9 +306,9 @@ impl Consumer {
                 let position = state.position.expect("a fetchable partition has a position");
                 let asked = self.sources.get(&node).and_then(|source| source.session.asked(key));
                 if asked.is_none_or(|asked| asked.offset != position.offset) {
-                    // A seek has come in between.
+                    // The position was changed by a seek after the request was sent.
                 } else if state.preferred.take().is_some_and(|(follower, _)| follower == node) {
-                    // The follower may merely lag: the leader is asked before anything is reset (KIP-392).
+                    // The follower may only be lagging, so fetch from the leader before resetting (KIP-392).
                 } else if let Some(to) = ResetTo::of(self.config.reset) {
                     state.reset(to, ResetReason::OutOfRange);
                 } else {
@@ -342,9 +342,8 @@ impl Consumer {
         self.changed(key);
     }
 
-    /// The partition is fetched again after a backoff, or from another leader. Until then it is not in the session,
-    /// so that the broker may keep the rest waiting for records.
-    /// Goes back to the leader, which may choose anew, where the chosen replica and the end of its time are such.
+    /// Clears the preferred read replicas for which `ends(replica, expiry)` is true. Those partitions return
+    /// to the leader, which may select a replica again.
     fn leave_preferred(&mut self, ends: impl Fn(i32, Instant) -> bool) {
         if self.preferred_until.is_none() {
             return;
@@ -353,7 +352,7 @@ impl Consumer {
         let (over, stay): (Vec<_>, Vec<_>) = chosen.partition(|(_, (node, until))| ends(*node, *until));
         self.preferred_until = stay.into_iter().map(|(_, (_, until))| until).min();
         for (key, _) in over {
-            self.partitions.get_mut(&key).expect("just listed").preferred = None;
+            self.partitions.get_mut(&key).expect("the key was taken from the partitions above").preferred = None;
             self.changed(key);
         }
     }

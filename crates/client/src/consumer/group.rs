@@ -1,7 +1,8 @@
-//! What an application may ask of a consumer that belongs to a group: subscriptions, commits, committed offsets.
+//! The group API of the consumer: subscriptions, commits and committed offsets.
 //!
-//! Nothing here waits. What Java's blocking methods return comes later, once, from the `take_` method beside the one
-//! that asked. While [`Consumer::commit_sync`] is under way the application is not in `poll`, as in Java.
+//! No method blocks. The result of a method that blocks in Java is returned later, once, by the matching
+//! `take_` method. As in Java, the application is not in `poll` while [`Consumer::commit_sync`] is in
+//! progress.
 
 use alloc::format;
 use alloc::string::String;
@@ -23,15 +24,14 @@ use crate::event::TopicPartition;
 use crate::io::Outputs;
 use crate::metadata::TopicPattern;
 
-/// What a member of a group wants to read.
+/// Topics that a group member subscribes to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Subscription {
-    /// These topics.
     Topics(Vec<Arc<str>>),
-    /// The topics whose names match this expression, as this client sees them.
+    /// Topics whose names match this expression, evaluated by the client.
     Pattern(String),
-    /// The topics whose names match this RE2/J expression, as the broker sees them (`SubscriptionPattern`, KIP-848
-    /// only).
+    /// Topics whose names match this RE2/J expression, evaluated by the broker (`SubscriptionPattern`,
+    /// KIP-848 only).
     BrokerPattern(String),
 }
 
@@ -42,25 +42,25 @@ pub struct OffsetAndMetadata {
     pub offset: i64,
     /// The leader epoch of the last record that was read.
     pub leader_epoch: Option<i32>,
-    /// What the application wrote beside it.
+    /// Application-defined text stored with the offset.
     pub metadata: String,
 }
 
-/// Who a member is, for commits in a transaction (`ConsumerGroupMetadata.java`).
+/// Identity of a member, for transactional offset commits (`ConsumerGroupMetadata.java`).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupMetadata {
     /// `group.id`.
     pub group: Arc<str>,
-    /// The generation or member epoch; -1 while it is no member.
+    /// Generation or member epoch; -1 while the consumer is not a member.
     pub generation: i32,
-    /// The member id; empty while it has none.
+    /// Empty until the consumer has a member id.
     pub member: Arc<str>,
     /// `group.instance.id`.
     pub instance: Option<Arc<str>>,
 }
 
 impl OffsetAndMetadata {
-    /// As Java prints it.
+    /// Formats like Java's `toString`.
     pub(super) fn to_text(&self) -> String {
         let epoch = self.leader_epoch.map_or("null".into(), |epoch| format!("{epoch}"));
         format!(
@@ -71,7 +71,7 @@ impl OffsetAndMetadata {
 }
 
 impl Consumer {
-    /// Becomes a member of the group `group.id`, or changes what the member wants to read.
+    /// Joins the group `group.id`, or changes the subscription.
     pub fn subscribe(&mut self, subscription: Subscription) -> Result<(), ClientError> {
         let Some(group) = &mut self.group else {
             let mut error = ClientError::from_code(
@@ -126,13 +126,14 @@ impl Consumer {
         Ok(())
     }
 
-    /// Whether the consumer is, or wants to be, a member of its group.
+    /// Returns true if the consumer has a subscription, whether or not it has joined yet.
     pub fn is_subscribed(&self) -> bool {
         self.group.as_ref().is_some_and(|group| group.subscription.is_some())
     }
 
-    /// The application calls `poll`, or is in it: rebalances and automatic commits happen now, and what was returned
-    /// before counts as processed. To be called before [`Consumer::poll`] by who called [`Consumer::end_poll`].
+    /// Marks the application as being in `poll`: rebalances and auto-commits may run, and previously returned
+    /// records count as processed. After [`Consumer::end_poll`], call this before the next
+    /// [`Consumer::poll`].
     pub fn begin_poll(&mut self, now: Now, out: &mut Outputs) {
         let Some(group) = &mut self.group else { return };
         if !group.in_poll {
@@ -142,7 +143,8 @@ impl Consumer {
         }
     }
 
-    /// The application is busy with what `poll` returned: only heartbeats go on, until `max.poll.interval.ms`.
+    /// Marks the application as processing records: only heartbeats continue, for up to
+    /// `max.poll.interval.ms`.
     pub fn end_poll(&mut self, now: Now) {
         let interval = self.config.max_poll_interval;
         if let Some(group) = &mut self.group
@@ -154,7 +156,8 @@ impl Consumer {
         }
     }
 
-    /// Commits offsets, the positions of all partitions unless given, and tries again until `default.api.timeout.ms`.
+    /// Commits `offsets`, by default the positions of all partitions, retrying until
+    /// `default.api.timeout.ms`.
     pub fn commit_sync(
         &mut self,
         now: Now,
@@ -164,17 +167,18 @@ impl Consumer {
         self.commit(now, Purpose::Sync, offsets, out);
     }
 
-    /// How the last [`Consumer::commit_sync`] ended, once it has.
+    /// Returns the result of the last [`Consumer::commit_sync`] once it has completed.
     pub fn take_commit_result(&mut self) -> Option<Result<(), ClientError>> {
         self.group.as_mut()?.commits.result.take()
     }
 
-    /// Whether [`Consumer::take_commit_result`] has something to tell.
+    /// Returns true if [`Consumer::take_commit_result`] would return a result.
     pub fn has_commit_result(&self) -> bool {
         self.group.as_ref().is_some_and(|group| group.commits.result.is_some())
     }
 
-    /// Commits offsets, the positions of all partitions unless given, once. How it ended is told by events.
+    /// Commits `offsets`, by default the positions of all partitions, without retries. Events report the
+    /// result.
     pub fn commit_async(
         &mut self,
         now: Now,
@@ -196,18 +200,18 @@ impl Consumer {
         self.begin_commit(now.mono, purpose, offsets, out);
     }
 
-    /// Asks the coordinator for committed offsets.
+    /// Requests committed offsets from the coordinator.
     pub fn ask_committed(&mut self, partitions: &[TopicPartition]) {
         assert!(self.group.is_some(), "a consumer without a group.id has no committed offsets");
         self.want_committed(partitions);
     }
 
-    /// The committed offsets that were asked for, once all are known: `None` beside a partition without.
+    /// Returns the requested committed offsets once all are known; `None` for a partition without one.
     pub fn take_committed(&mut self) -> Option<Vec<(TopicPartition, Option<OffsetAndMetadata>)>> {
         self.group.as_mut()?.questions.found.take()
     }
 
-    /// The positions of all partitions that have one, as they would be committed now (`allConsumed`).
+    /// Returns the positions of all partitions that have one, as they would be committed now (`allConsumed`).
     pub fn all_consumed(&self) -> Vec<(TopicPartition, OffsetAndMetadata)> {
         let mut consumed = Vec::with_capacity(self.partitions.len());
         for state in self.partitions.values().filter(|state| state.state == FetchState::Fetching) {
@@ -220,7 +224,7 @@ impl Consumer {
         consumed
     }
 
-    /// Who the member is now; `None` without a `group.id`.
+    /// Returns the member's current identity; `None` without a `group.id`.
     pub fn group_metadata(&self) -> Option<GroupMetadata> {
         self.group.as_ref().map(|group| group.metadata.clone())
     }

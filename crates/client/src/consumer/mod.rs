@@ -1,13 +1,14 @@
 //! Kafka's consumer (`ClassicKafkaConsumer.java`, `AbstractFetch.java`, `OffsetFetcher.java`).
 //!
-//! Partitions are assigned by hand ([`Consumer::assign`]) or by a group ([`Consumer::subscribe`]). Each partition finds
-//! its position (given, committed, looked up, or reset by `auto.offset.reset`), is
-//! validated when its leader epoch changes (KIP-320), and is fetched in a session with its leader's broker, one
-//! request at a time, while what came before is consumed. A broker with records that nobody has polled yet is not
-//! asked for more.
+//! Partitions are assigned manually ([`Consumer::assign`]) or by a group ([`Consumer::subscribe`]). Each
+//! partition gets a position (explicit, committed, looked up, or reset by `auto.offset.reset`), which is
+//! validated when the leader epoch changes (KIP-320). Records are fetched in a session with each leader, one
+//! request at a time, while earlier ones are consumed. No fetch is sent to a broker whose records have not
+//! been polled yet.
 //!
-//! An owner calls [`Consumer::handle`] with every input, [`Consumer::poll`] when its application is free, and then
-//! [`Consumer::drive`]. An exception that Java's `poll` would throw ends in [`Consumer::poll`]'s error, once.
+//! The owner calls [`Consumer::handle`] with every input, [`Consumer::poll`] when its application is ready,
+//! and then [`Consumer::drive`]. An exception that Java's `poll` would throw is returned once as the error of
+//! [`Consumer::poll`].
 
 pub mod assignor;
 mod awaited;
@@ -54,37 +55,35 @@ use session::FetchSession;
 
 pub use group::{GroupMetadata, OffsetAndMetadata, Subscription};
 
-/// A partition in the consumer's own numbers.
+/// A partition, with its topic as an index into the metadata cache.
 type Key = (TopicIndex, i32);
 
-/// Where to begin to read a partition.
+/// Initial position of a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StartAt {
-    /// Where `auto.offset.reset` says.
+    /// According to `auto.offset.reset`.
     Reset,
     /// The log start offset.
     Beginning,
-    /// The end.
+    /// The end of the log.
     End,
-    /// This offset.
     Offset(i64),
 }
 
-/// A request of the consumer that is in flight.
+/// Context of a consumer request that is in flight.
 #[derive(Clone, Debug)]
 enum Call {
-    /// Fetch, with the position from which each partition that it named is read.
     Fetch,
     /// ListOffsets to find positions.
     Reset(Vec<(Key, ResetTo)>),
     /// OffsetForLeaderEpoch to validate these positions.
     Validate(Vec<(Key, Position)>),
-    /// ListOffsets for [`Consumer::ask_end_offsets`].
+    /// ListOffsets for [`Consumer::request_end_offsets`].
     EndOffsets(Vec<Key>),
     /// The last Fetch of a session.
     CloseSession,
     FindCoordinator,
-    /// JoinGroup, and as whom it was sent; so the next two.
+    /// JoinGroup with the generation at the time of sending; likewise `Sync` and `Heartbeat`.
     Join(Generation),
     Sync(Generation),
     Heartbeat(Generation),
@@ -96,54 +95,53 @@ enum Call {
     ConsumerHeartbeat(Beat),
 }
 
-/// What is fetched from one broker.
+/// Fetch state of one broker.
 #[derive(Clone, Debug, Default)]
 struct Source {
     session: FetchSession,
-    /// A Fetch is in flight.
+    /// True while a Fetch is in flight.
     pending: bool,
-    /// Fetched partitions of it that wait to be polled.
+    /// Number of this broker's completed fetches that have not been polled yet.
     buffered: usize,
 }
 
-/// A consumer.
 #[derive(Clone)]
 pub struct Consumer {
     config: ConsumerConfig,
     net: NetworkClient<Call>,
     rng: Rng,
     partitions: SortedMap<Key, PartitionState>,
-    /// The partitions that cannot be fetched from yet.
+    /// Partitions that cannot be fetched yet.
     unsettled: SortedSet<Key>,
     awaited_for_positions: AwaitedLeaders,
     awaited_for_ends: AwaitedLeaders,
-    /// The partitions that are not fetched for a while after an error.
+    /// Partitions that are backing off after a fetch error.
     resting: SortedSet<Key>,
     sources: SortedMap<i32, Source>,
-    /// In the order in which it came, with its broker.
+    /// Completed fetches with their brokers, in arrival order.
     buffer: VecDeque<(i32, Fetched)>,
-    /// End offsets that were asked for, and found.
+    /// Partitions whose end offsets still have to be requested.
     ends_wanted: SortedSet<Key>,
-    /// When those are asked again that got no answer.
+    /// Time at which failed end offset lookups are retried.
     ends_retry_at: Instant,
     ends_found: Vec<(TopicPartition, i64)>,
     error: Option<ClientError>,
     metadata_version: u64,
-    /// When the first choice of a replica that is not the leader ends (KIP-392).
+    /// Earliest expiry of a preferred read replica (KIP-392).
     preferred_until: Option<Instant>,
     lookup_at: Option<Instant>,
     closing: bool,
-    /// With a `group.id`.
+    /// `None` without a `group.id`.
     group: Option<Box<Group>>,
-    /// Which topics a subscription by pattern wants.
+    /// Pattern of a client-side pattern subscription.
     pattern: Option<TopicPattern>,
 }
 
 impl Consumer {
-    /// The requests that one connection takes at a time.
+    /// Maximum number of requests in flight per connection.
     const MAX_IN_FLIGHT: usize = 100;
 
-    /// A consumer that knows its bootstrap servers.
+    /// Creates a consumer that starts from the given bootstrap servers.
     pub fn new(config: ConsumerConfig, client_id: &str, bootstrap: Vec<Endpoint>, mut rng: Rng) -> Consumer {
         let own = fork(&mut rng);
         let net = NetworkClient::new(
@@ -177,17 +175,16 @@ impl Consumer {
         }
     }
 
-    /// The settings.
     pub fn config(&self) -> &ConsumerConfig {
         &self.config
     }
 
-    /// What is known of the cluster.
+    /// Returns the metadata cache.
     pub fn metadata(&self) -> &Metadata {
         &self.net.metadata
     }
 
-    /// Asks for a topic's metadata from now on.
+    /// Includes a topic in all future metadata requests.
     pub fn add_topic(&mut self, name: &str) -> TopicIndex {
         self.net.metadata.add_topic(name)
     }
@@ -212,7 +209,7 @@ impl Consumer {
         self.changed(key);
     }
 
-    /// Removes a partition; what was fetched of it is dropped.
+    /// Removes a partition and drops its buffered records.
     pub fn unassign(&mut self, partition: &TopicPartition) {
         let Some(key) = self.key_of(partition) else { return };
         let Some(state) = self.partitions.remove(&key) else { return };
@@ -224,12 +221,11 @@ impl Consumer {
         }
     }
 
-    /// The assigned partitions.
     pub fn assignment(&self) -> impl Iterator<Item = &TopicPartition> {
         self.partitions.values().map(|state| &state.partition)
     }
 
-    /// The offset of the next record of a partition, once it is known.
+    /// Returns the offset of a partition's next record, once it is known.
     pub fn position(&self, partition: &TopicPartition) -> Option<i64> {
         self.partitions.get(&self.key_of(partition)?)?.known_offset()
     }
@@ -246,7 +242,7 @@ impl Consumer {
         }
     }
 
-    /// Goes on elsewhere.
+    /// Moves the position of a partition.
     pub fn seek(&mut self, partition: &TopicPartition, offset: i64) {
         let Some(key) = self.key_of(partition) else { return };
         let current = LeaderAndEpoch::of(self.net.metadata.partition(key.0, key.1));
@@ -256,7 +252,7 @@ impl Consumer {
         }
     }
 
-    /// Stops to fetch and return records of a partition.
+    /// Pauses or resumes fetching and returning records of a partition.
     pub fn pause(&mut self, partition: &TopicPartition, paused: bool) {
         let Some(key) = self.key_of(partition) else { return };
         if let Some(state) = self.partitions.get_mut(&key) {
@@ -265,18 +261,19 @@ impl Consumer {
         }
     }
 
-    /// Asks where the assigned partitions end: the high watermark, or the last stable offset.
+    /// Requests the end offsets of the assigned partitions: the high watermark, or the last stable offset.
     pub fn ask_end_offsets(&mut self) {
         self.ends_wanted = self.partitions.keys().copied().collect();
         self.awaited_for_ends.forget();
     }
 
-    /// The end offsets that were found since the last call.
+    /// Returns the end offsets received since the last call.
     pub fn take_end_offsets(&mut self) -> Vec<(TopicPartition, i64)> {
         core::mem::take(&mut self.ends_found)
     }
 
-    /// The end of a partition as its last answer told it: the high watermark, or the last stable offset.
+    /// Returns the end offset from the partition's last fetch response: the high watermark, or the last
+    /// stable offset.
     pub fn known_end(&self, partition: &TopicPartition) -> Option<i64> {
         let state = self.partitions.get(&self.key_of(partition)?)?;
         match self.config.isolation {
@@ -291,12 +288,12 @@ impl Consumer {
 
     // --- the loop
 
-    /// Takes an input and what ended by it.
+    /// Handles an input and the requests that it completes.
     pub fn handle(&mut self, now: Now, input: &Input, out: &mut Outputs) {
         self.take(now, input.clone(), out);
     }
 
-    /// The same for an input that nobody else needs.
+    /// Like [`Consumer::handle`], but consumes the input.
     pub fn take(&mut self, now: Now, input: Input, out: &mut Outputs) {
         self.net.take(now.mono, input, out);
         while let Some(done) = self.net.next_done() {
@@ -304,7 +301,7 @@ impl Consumer {
         }
     }
 
-    /// Looks up positions, validates them and fetches. To be called after every input and every poll.
+    /// Looks up and validates positions, and fetches. Call this after every input and every poll.
     pub fn drive(&mut self, now: Now, out: &mut Outputs) {
         self.net.sync_nodes();
         self.sync_leaders();
@@ -319,23 +316,23 @@ impl Consumer {
         self.check_invariants();
     }
 
-    /// When the consumer wants [`Input::Timer`].
+    /// Returns the time at which the consumer needs [`Input::Timer`].
     pub fn next_deadline(&self) -> Option<Instant> {
         let group = self.group.as_ref().and_then(|group| group.deadline);
         sooner(group, sooner(self.lookup_at, self.net.next_deadline()))
     }
 
-    /// Whether a poll would return something.
+    /// Returns true if a poll would return records or an error.
     pub fn has_records(&self) -> bool {
         self.error.is_some() || !self.buffer.is_empty()
     }
 
-    /// The exception that the next poll would throw, for an owner that wants no records.
+    /// Takes the error that the next poll would return, for an owner that does not poll records.
     pub fn take_error(&mut self) -> Option<ClientError> {
         self.error.take()
     }
 
-    /// Hands at most `max.poll.records` records to `sink`, partition by partition, and says how many.
+    /// Passes at most `max.poll.records` records to `sink`, partition by partition, and returns their number.
     pub fn poll(
         &mut self,
         codecs: &dyn Codecs,
@@ -349,7 +346,7 @@ impl Consumer {
         while taken < self.config.max_poll_records {
             let Some((node, fetched)) = self.buffer.front_mut() else { break };
             let (node, key) = (*node, fetched.key);
-            // Records that are not next in line belong to a request from before a seek or a reset.
+            // Records that do not start at the position were requested before a seek or a reset.
             let state = self.partitions.get_mut(&key).filter(|state| {
                 state.is_fetchable()
                     && state.position.is_some_and(|position| position.offset == fetched.next_offset)
@@ -361,7 +358,7 @@ impl Consumer {
             };
             let limit = self.config.max_poll_records - taken;
             let result = fetched.take(&state.partition, limit, self.config.check_crcs, codecs, sink);
-            let position = state.position.as_mut().expect("just seen");
+            let position = state.position.as_mut().expect("the position was checked above");
             if fetched.next_offset > position.offset {
                 position.offset = fetched.next_offset;
                 position.epoch = fetched.last_epoch.or(position.epoch);
@@ -385,15 +382,15 @@ impl Consumer {
         Ok(taken)
     }
 
-    /// A fetched partition is used up: its broker may be asked for more.
+    /// Releases a consumed fetch, so that its broker may be fetched from again.
     fn consumed(&mut self, node: i32, key: Key) {
-        let source = self.sources.get_mut(&node).expect("what is buffered has a source");
+        let source = self.sources.get_mut(&node).expect("the broker of a buffered fetch has a source entry");
         source.buffered -= 1;
         source.session.touch(key);
     }
 
-    /// Commits if it does so by itself, leaves the group and closes fetch sessions; [`Consumer::is_closed`] tells when
-    /// all is said.
+    /// Starts to close: auto-commits, leaves the group and closes fetch sessions. Done when
+    /// [`Consumer::is_closed`].
     pub fn begin_close(&mut self, now: Now, out: &mut Outputs) {
         self.closing = true;
         self.lookup_at = None;
@@ -403,7 +400,7 @@ impl Consumer {
         self.close_sessions(now.mono, out);
     }
 
-    /// Whether nothing is in flight any more.
+    /// Returns true once closing has finished and no request is in flight.
     pub fn is_closed(&self) -> bool {
         let has_left = self.group.as_ref().is_none_or(|group| group.has_left());
         self.closing && has_left && self.net.in_flight_total() == 0
@@ -414,9 +411,10 @@ impl Consumer {
         self.net.close(out);
     }
 
-    // --- inside
+    // --- internals
 
-    /// A partition's state or position changed: it may have to be settled, or fetched elsewhere or otherwise.
+    /// Updates the bookkeeping after a partition's state or position has changed; its broker or session entry
+    /// may change too.
     fn changed(&mut self, key: Key) {
         self.awaited_for_positions.forget();
         self.awaited_for_ends.forget();
@@ -440,17 +438,18 @@ impl Consumer {
                     self.hand_over(key, node);
                 }
             }
-            // Nobody to fetch from: settling it waits for a leader.
+            // No broker to fetch from, so the partition waits for a leader.
             None => drop(self.unsettled.insert(key)),
         }
     }
 
-    /// Whoever sent what is buffered of a partition, it is the broker that comes next that waits until it is used up
-    /// (`AbstractFetch.bufferedNodes`). Otherwise the position would move on, and that broker's session would not know.
+    /// Charges a partition's buffered data to its new broker, which is not fetched from until the data is
+    /// consumed (`AbstractFetch.bufferedNodes`). Otherwise the position would advance without that broker's
+    /// session being updated.
     fn hand_over(&mut self, key: Key, node: i32) {
         let others = |(from, fetched): &&mut (i32, Fetched)| *from != node && fetched.key == key;
         for (from, _) in self.buffer.iter_mut().filter(others) {
-            self.sources.get_mut(from).expect("what is buffered has a source").buffered -= 1;
+            self.sources.get_mut(from).expect("the broker of a buffered fetch has a source entry").buffered -= 1;
             self.sources.entry(node).or_default().buffered += 1;
             *from = node;
         }
@@ -466,10 +465,10 @@ impl Consumer {
         for key in keys {
             let current = LeaderAndEpoch::of(self.net.metadata.partition(key.0, key.1));
             let topic_id = self.net.metadata.topic(key.0).id;
-            let state = self.partitions.get_mut(&key).expect("just listed");
+            let state = self.partitions.get_mut(&key).expect("the key was taken from the partitions above");
             let before = (state.state, state.position, state.preferred);
             state.leader_is(current, mutants);
-            // A topic that was made again may have the leader and the epoch of the one before: its id is another.
+            // A recreated topic may have the same leader and epoch as its predecessor; only the id differs.
             let asked = state.node.and_then(|node| self.sources.get(&node)?.session.asked(key));
             let is_another = asked.is_some_and(|asked| asked.topic_id != topic_id);
             if is_another || before != (state.state, state.position, state.preferred) {
@@ -478,12 +477,12 @@ impl Consumer {
         }
     }
 
-    /// Java's `poll` would throw this.
+    /// Records an error that Java's `poll` would throw.
     fn fail(&mut self, error: ClientError) {
         self.error.get_or_insert(error);
     }
 
-    /// Keeps a partition from being asked about for a while.
+    /// Delays the next request for a partition by the retry backoff.
     fn back_off(&mut self, now: Instant, key: Key) {
         if let Some(state) = self.partitions.get_mut(&key) {
             state.asked = false;
@@ -504,7 +503,8 @@ impl Consumer {
         ClientError::from_code(ErrorCode::OFFSET_OUT_OF_RANGE, Some(&text))
     }
 
-    /// The id of a topic that the metadata say is there, else zero: a topic that is gone can only be named.
+    /// Returns the id of a topic that exists according to the metadata, or zero: a deleted topic can be
+    /// referred to only by name.
     fn topic_id(&self, name: &str) -> Uuid {
         let topic = self.net.metadata.topic_named(name).map(|index| self.net.metadata.topic(index));
         topic.filter(|topic| topic.error == ErrorCode::NONE).map_or(Uuid::ZERO, |topic| topic.id)

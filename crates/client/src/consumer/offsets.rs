@@ -25,11 +25,11 @@ use crate::io::Outputs;
 use crate::metadata::TopicIndex;
 use crate::net::{Done, Outcome, SendOptions, sooner};
 
-/// The first version of OffsetForLeaderEpoch that consumers may use.
+/// First version of OffsetForLeaderEpoch that consumers may use.
 const FIRST_EPOCH_VERSION: i16 = 3;
 
 impl Consumer {
-    /// Does what it can for the partitions that cannot be fetched from.
+    /// Resets and validates the positions of partitions that cannot be fetched yet.
     pub(super) fn settle_positions(&mut self, now: Now, out: &mut Outputs) {
         self.lookup_at = None;
         self.wake_resting(now.mono);
@@ -49,10 +49,10 @@ impl Consumer {
         for key in unsettled {
             let current = LeaderAndEpoch::of(self.net.metadata.partition(key.0, key.1));
             let state =
-                self.partitions.get_mut_from(&mut cursor, &key).expect("unsettled partitions are assigned");
+                self.partitions.get_mut_from(&mut cursor, &key).expect("an unpositioned partition is assigned");
             if state.state == FetchState::Initializing {
                 if self.group.is_some() {
-                    // The group's coordinator is asked first.
+                    // The committed offset is fetched from the coordinator first.
                     continue;
                 }
                 match ResetTo::of(self.config.reset) {
@@ -84,7 +84,7 @@ impl Consumer {
                 (FetchState::AwaitValidation, Some(position)) => {
                     validations.entry(leader).or_default().push((key, position));
                 }
-                (state, position) => unreachable!("unsettled in {state:?} at {position:?}"),
+                (state, position) => unreachable!("an unpositioned partition awaits a reset or validation, but is {state:?} at {position:?}"),
             }
         }
         if !undefined.is_empty() {
@@ -101,7 +101,7 @@ impl Consumer {
         }
     }
 
-    /// Partitions that rested after an error take part in fetches again.
+    /// Resumes fetching of partitions whose error backoff has expired.
     fn wake_resting(&mut self, now: Instant) {
         let resting: Vec<Key> = self.resting.iter().copied().collect();
         for key in resting {
@@ -133,7 +133,7 @@ impl Consumer {
             asked.iter().map(|&(key, to)| (key, to.timestamp(now.wall_ms))).collect();
         let again = now.mono + self.net.request_timeout();
         for (key, _) in &partitions {
-            let state = self.partitions.get_mut(key).expect("just settled");
+            let state = self.partitions.get_mut(key).expect("a partition that awaits a reset is assigned");
             (state.asked, state.retry_at) = (true, again);
         }
         self.send_list_offsets(now.mono, node, &partitions, Call::Reset(asked), out);
@@ -187,7 +187,7 @@ impl Consumer {
             match answer {
                 Some(answer) => self.reset_answered(key, to, &answer, out),
                 None if self.awaits_reset(key, to) => self.back_off(now.mono, key),
-                // A seek, or another reset, has come in between.
+                // A seek or another reset has superseded the request.
                 None => {}
             }
         }
@@ -198,7 +198,7 @@ impl Consumer {
         matches!(state, Some(FetchState::AwaitReset { to: still, .. }) if still == to)
     }
 
-    /// The answers for the partitions that were asked about; `None` for what has to be asked again.
+    /// Returns the result for each requested partition; `None` for those that must be retried.
     fn list_offsets_answers(
         &mut self,
         now: Instant,
@@ -251,18 +251,19 @@ impl Consumer {
     ) {
         let current = LeaderAndEpoch::of(self.net.metadata.partition(key.0, key.1));
         let Some(state) = self.partitions.get_mut(&key) else { return };
-        // A seek, or another reset, has come in between.
+        // A seek or another reset has superseded the request.
         let FetchState::AwaitReset { to: still, reason } = state.state else { return };
         if still != to {
             return;
         }
         if answer.offset < 0 {
-            // Nothing is as young as that: Kafka's consumer asks again, a request's time after it asked.
+            // No record is that recent. Kafka's consumer retries one request timeout after it sent the
+            // request.
             state.asked = false;
             return;
         }
         let from = state.position.map(|position| position.offset);
-        // Without an epoch of its own the position needs no validation: the leader has just given it.
+        // The position has no epoch and needs no validation, since it has just come from the leader.
         state.seek(Position { offset: answer.offset, epoch: None, current });
         let partition = state.partition.clone();
         out.event(|| ClientEvent::PositionReset { partition, from, to: answer.offset, reason });
@@ -313,7 +314,7 @@ impl Consumer {
             match answer {
                 Some(answer) => self.ends_found.push((state.partition.clone(), answer.offset)),
                 None => {
-                    // Fetching goes on meanwhile: only this question waits.
+                    // Only this lookup backs off; fetching continues.
                     self.ends_wanted.insert(key);
                     self.ends_retry_at = now.mono + self.config.common.retry_backoff.initial;
                 }
@@ -329,7 +330,7 @@ impl Consumer {
         }
         let version = self.net.version(node, ApiKey::OffsetForLeaderEpoch, i16::MAX);
         let Some(version) = version.filter(|&version| version >= FIRST_EPOCH_VERSION) else {
-            // Brokers before 2.3 cannot be asked by consumers: the position is taken as it is.
+            // Brokers before 2.3 do not accept this request from consumers, so the position is not validated.
             for (key, _) in asked {
                 self.validated(key);
             }
@@ -337,7 +338,7 @@ impl Consumer {
         };
         let mut topics: Vec<(TopicIndex, Vec<OffsetForLeaderPartition>)> = Vec::new();
         for &(key, position) in &asked {
-            self.partitions.get_mut(&key).expect("just settled").asked = true;
+            self.partitions.get_mut(&key).expect("a partition that awaits validation is assigned").asked = true;
             let partition = OffsetForLeaderPartition {
                 partition: key.1,
                 current_leader_epoch: position.current.epoch,
@@ -395,8 +396,8 @@ impl Consumer {
         }
     }
 
-    /// Whether a partition still waits for the answer about `position`. It does not if a seek, a reset or another leader
-    /// has come in between: then it may be fetched from already, and nothing of this question may hold that up.
+    /// Returns true if a partition still awaits the validation of `position`. After a seek, a reset or a
+    /// leader change it may already be fetching again, and the stale request must not delay that.
     fn awaits_validation(&self, key: Key, position: Position) -> bool {
         self.partitions.get(&key).is_some_and(|state| {
             state.state == FetchState::AwaitValidation && state.position == Some(position)
@@ -421,7 +422,7 @@ impl Consumer {
             return self.back_off(now, key);
         }
         if answer.end_offset < 0 || answer.leader_epoch < 0 {
-            // The leader knows no epoch as old as that: whatever was read may be gone.
+            // The leader knows no epoch that old, so any record that was read may be gone.
             return self.truncated(key, asked, None, out);
         }
         if answer.end_offset < asked.offset {
@@ -431,16 +432,16 @@ impl Consumer {
     }
 
     fn validated(&mut self, key: Key) {
-        let state = self.partitions.get_mut(&key).expect("the caller has looked it up");
-        let position = state.position.expect("what is validated has a position");
+        let state = self.partitions.get_mut(&key).expect("the caller checked that the partition is assigned");
+        let position = state.position.expect("a partition that awaits validation has a position");
         state.seek(position);
         self.changed(key);
     }
 
-    /// The log was truncated below the position: go to where it diverges, or fail (KIP-320).
+    /// Handles a truncation below the position: seeks to the point of divergence, or fails (KIP-320).
     fn truncated(&mut self, key: Key, asked: Position, diverging: Option<(i64, i32)>, out: &mut Outputs) {
         let policy = ResetTo::of(self.config.reset);
-        let state = self.partitions.get_mut(&key).expect("the caller has looked it up");
+        let state = self.partitions.get_mut(&key).expect("the caller checked that the partition is assigned");
         let partition = state.partition.clone();
         match (policy, diverging) {
             (Some(_), Some((offset, epoch))) => {

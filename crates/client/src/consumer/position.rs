@@ -1,8 +1,8 @@
-//! Where a consumer is in each of its partitions (`SubscriptionState.java`, KIP-320).
+//! The consumer's position in each partition (`SubscriptionState.java`, KIP-320).
 //!
-//! A position is an offset, the epoch of the last record before it, and the leader for which it is known to be
-//! valid. A new leader epoch makes it questionable: before it is fetched from again, the new leader is asked where
-//! that epoch ends, since its log may have been truncated below the position.
+//! A position is an offset, the epoch of the last record before it, and the leader for which it is known to
+//! be valid. After a leader epoch change, the new leader's log may have been truncated below the position, so
+//! the consumer requests the end offset of that epoch before it fetches again.
 
 use alloc::format;
 use alloc::string::String;
@@ -14,7 +14,7 @@ use crate::event::{ResetReason, TopicPartition};
 use crate::metadata::{Broker, Partition};
 use crate::mutant::{Mutant, Mutants};
 
-/// A leader and its epoch, as the metadata had them.
+/// A leader and its epoch according to the metadata.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub(super) struct LeaderAndEpoch {
     pub leader: Option<i32>,
@@ -30,19 +30,19 @@ impl LeaderAndEpoch {
     }
 }
 
-/// Where to go on.
+/// Fetch position of a partition (`FetchPosition`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Position {
     /// The offset of the next record.
     pub offset: i64,
     /// The leader epoch of the last record before it, if one was read.
     pub epoch: Option<i32>,
-    /// For whom it is valid.
+    /// Leader for which the position is valid.
     pub current: LeaderAndEpoch,
 }
 
 impl Position {
-    /// As Java prints a FetchPosition.
+    /// Formats like Java's `FetchPosition.toString`.
     pub fn to_text(self, broker: Option<&Broker>) -> String {
         let epoch = self.epoch.map_or("Optional.empty".into(), |epoch| format!("Optional[{epoch}]"));
         let leader = broker.map_or("Optional.empty".into(), |broker| {
@@ -56,32 +56,32 @@ impl Position {
     }
 }
 
-/// What must happen before records can be fetched.
+/// Step that a partition must complete before it can be fetched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FetchState {
-    /// It has no position and nobody has said where to begin.
+    /// No position and no reset strategy yet.
     Initializing,
-    /// An offset is looked up by timestamp, or by what stands for one (-1: end, -2: start).
+    /// The offset is being looked up by timestamp or by a sentinel (-1: end, -2: start).
     AwaitReset { to: ResetTo, reason: ResetReason },
-    /// The leader is asked where the position's epoch ends.
+    /// The end offset of the position's epoch is being requested from the leader.
     AwaitValidation,
     /// Records can be fetched.
     Fetching,
 }
 
-/// Where a reset goes.
+/// Target of an offset reset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ResetTo {
     Earliest,
     Latest,
-    /// The first record of at most so many milliseconds ago, or the end.
+    /// The first record that is at most `ms` milliseconds old, or the end.
     Ago {
         ms: i64,
     },
 }
 
 impl ResetTo {
-    /// As `auto.offset.reset` says; `None` for `none`.
+    /// Converts `auto.offset.reset`; `None` for `none`.
     pub fn of(reset: OffsetReset) -> Option<ResetTo> {
         match reset {
             OffsetReset::Earliest => Some(ResetTo::Earliest),
@@ -91,7 +91,7 @@ impl ResetTo {
         }
     }
 
-    /// As ListOffsets wants it.
+    /// Returns the timestamp for ListOffsets.
     pub fn timestamp(self, wall_ms: i64) -> i64 {
         match self {
             ResetTo::Earliest => -2,
@@ -101,26 +101,26 @@ impl ResetTo {
     }
 }
 
-/// A partition of the assignment.
+/// State of an assigned partition.
 #[derive(Clone, Debug)]
 pub(super) struct PartitionState {
     pub partition: TopicPartition,
     pub state: FetchState,
     pub position: Option<Position>,
-    /// A lookup of its offset is under way.
+    /// True while a reset or validation request is in flight.
     pub asked: bool,
-    /// Until when nothing is asked of its leader.
+    /// Earliest time of the next request for this partition.
     pub retry_at: Instant,
     pub failures: u32,
     pub high_watermark: Option<i64>,
     pub last_stable_offset: Option<i64>,
     pub log_start_offset: Option<i64>,
-    /// The follower to fetch from instead of the leader (KIP-392), and until when.
+    /// Follower to fetch from instead of the leader (KIP-392), and its expiry.
     pub preferred: Option<(i32, Instant)>,
-    /// The broker from whose session it is fetched.
+    /// Broker whose fetch session contains the partition.
     pub node: Option<i32>,
     pub paused: bool,
-    /// A rebalance is about to take it away: its position is being committed.
+    /// True while the position is being committed before a rebalance revokes the partition.
     pub pending_revocation: bool,
 }
 
@@ -143,7 +143,7 @@ impl PartitionState {
         }
     }
 
-    /// The offset of the next record, unless it is still to be looked up.
+    /// Returns the offset of the next record, unless it still has to be looked up.
     pub fn known_offset(&self) -> Option<i64> {
         match self.state {
             FetchState::AwaitReset { .. } | FetchState::Initializing => None,
@@ -153,19 +153,19 @@ impl PartitionState {
         }
     }
 
-    /// Whether records may be fetched and handed out.
+    /// Returns true if records may be fetched and returned.
     pub fn is_fetchable(&self) -> bool {
         !self.paused && !self.pending_revocation && self.state == FetchState::Fetching
     }
 
-    /// The offset is to be looked up.
+    /// Schedules an offset reset.
     pub fn reset(&mut self, to: ResetTo, reason: ResetReason) {
         self.state = FetchState::AwaitReset { to, reason };
         self.asked = false;
         self.retry_at = Instant(0);
     }
 
-    /// Goes on at `position`, whose validity is known or cannot be asked for.
+    /// Sets a position that is known to be valid or cannot be validated.
     pub fn seek(&mut self, position: Position) {
         self.position = Some(position);
         self.state = FetchState::Fetching;
@@ -174,7 +174,8 @@ impl PartitionState {
         self.retry_at = Instant(0);
     }
 
-    /// The metadata may name another leader, or another epoch: the position must then be validated.
+    /// Takes the current leader from the metadata. If leader or epoch has changed, the position must be
+    /// validated.
     pub fn leader_is(&mut self, current: LeaderAndEpoch, mutants: Mutants) {
         let Some(position) = self.position else { return };
         if matches!(self.state, FetchState::AwaitReset { .. } | FetchState::Initializing)

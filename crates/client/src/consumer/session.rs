@@ -1,7 +1,8 @@
 //! The client's side of a fetch session (KIP-227; `FetchSessionHandler.java`).
 //!
-//! A session remembers on the broker what is fetched, so that a request names only what changed. The first request
-//! of a session names everything; when a request is lost, or the broker forgot the session, a new one begins.
+//! The broker caches the session's partitions, so that a request lists only changes. The first request of a
+//! session is a full fetch. A new session starts when a request is lost or the broker has evicted the
+//! session.
 
 use alloc::vec::Vec;
 
@@ -12,7 +13,7 @@ use wire::sorted::{SortedMap, SortedSet};
 
 use super::Key;
 
-/// What a request asks of one partition.
+/// Fetch parameters of one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Wanted {
     pub topic_id: Uuid,
@@ -25,9 +26,9 @@ pub(super) struct Wanted {
 pub(super) struct NextFetch {
     pub session_id: i32,
     pub epoch: i32,
-    /// What the request names.
+    /// Partitions to add or update.
     pub send: SmallVec<[(Key, Wanted); 2]>,
-    /// What the broker shall forget.
+    /// Partitions to remove from the session.
     pub forget: Vec<(Key, Uuid)>,
 }
 
@@ -35,10 +36,10 @@ pub(super) struct NextFetch {
 #[derive(Clone, Debug, Default)]
 pub(super) struct FetchSession {
     id: i32,
-    /// Of the next request: 0 begins a session, -1 ends one.
+    /// Epoch of the next request: 0 creates a session, -1 closes it.
     epoch: i32,
     partitions: SortedMap<Key, Wanted>,
-    /// What may differ from `partitions`.
+    /// Partitions whose parameters may differ from those in `partitions`.
     changed: SortedSet<Key>,
 }
 
@@ -46,18 +47,18 @@ impl FetchSession {
     const INITIAL: i32 = 0;
     const FINAL: i32 = -1;
 
-    /// The partition must be looked at again before the next request.
+    /// Marks a partition to be checked before the next request.
     pub fn touch(&mut self, key: Key) {
         self.changed.insert(key);
     }
 
-    /// Whether a request would name anything, or keep the broker waiting for what it already knows.
+    /// Returns true if the session has no partitions and no pending changes.
     pub fn is_empty(&self) -> bool {
         self.partitions.is_empty() && self.changed.is_empty()
     }
 
-    /// The next request. `wanted` tells what is to be fetched of a partition here, if anything.
-    /// `None`: there is nothing to fetch.
+    /// Builds the next request, or returns `None` if there is nothing to fetch. `params` returns the
+    /// parameters of a partition if it is to be fetched from this broker.
     pub fn build(&mut self, wanted: impl Fn(Key) -> Option<Wanted>) -> Option<NextFetch> {
         let full = self.epoch == FetchSession::INITIAL;
         let mut next = NextFetch { session_id: self.id, epoch: self.epoch, ..NextFetch::default() };
@@ -65,7 +66,7 @@ impl FetchSession {
             match wanted(key) {
                 Some(wanted) => {
                     let before = self.partitions.insert(key, wanted);
-                    // A topic that was made again is another: the broker must forget the old one.
+                    // A recreated topic has a new id, and the old one must be removed from the session.
                     if let Some(before) = before.filter(|before| before.topic_id != wanted.topic_id && !full)
                     {
                         next.forget.push((key, before.topic_id));
@@ -86,24 +87,24 @@ impl FetchSession {
             next.send = self.partitions.iter().map(|(&key, &wanted)| (key, wanted)).collect();
         }
         if self.partitions.is_empty() {
-            // The broker still remembers what is not wanted any more: the next request replaces the session.
+            // The broker still caches the removed partitions, so the next request replaces the session.
             self.begin_again();
             return None;
         }
         Some(next)
     }
 
-    /// What the last request asked of a partition.
+    /// Returns the parameters last requested for a partition.
     pub fn asked(&self, key: Key) -> Option<Wanted> {
         self.partitions.get(&key).copied()
     }
 
-    /// The request that ends the session, if there is one.
+    /// Returns the id and epoch that close the session, if there is one.
     pub fn close(&mut self) -> Option<(i32, i32)> {
         (self.id != 0).then_some((self.id, FetchSession::FINAL))
     }
 
-    /// Takes the head of an answer. Whether its partitions count.
+    /// Handles the top-level fields of a response. Returns true if its partition data is valid.
     pub fn answered(&mut self, error: ErrorCode, session_id: i32) -> bool {
         if error != ErrorCode::NONE {
             if error == ErrorCode::FETCH_SESSION_ID_NOT_FOUND {
@@ -113,7 +114,7 @@ impl FetchSession {
             return false;
         }
         if session_id == 0 {
-            // The broker keeps no session: every request names everything.
+            // The broker did not create a session, so every request is a full fetch.
             self.id = 0;
             self.epoch = FetchSession::INITIAL;
         } else if self.epoch == FetchSession::INITIAL {
@@ -125,7 +126,7 @@ impl FetchSession {
         true
     }
 
-    /// A request or its answer was lost: a new session takes the place of this one.
+    /// Replaces the session with a new one, after a request or response was lost.
     pub fn begin_again(&mut self) {
         self.epoch = FetchSession::INITIAL;
     }

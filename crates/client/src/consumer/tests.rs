@@ -1,4 +1,4 @@
-//! Stories of a consumer and a scripted cluster.
+//! Tests of a consumer against a scripted cluster.
 
 use alloc::boxed::Box;
 use alloc::vec;
@@ -66,7 +66,7 @@ fn reads_everything_in_order_from_all_leaders() {
         assert_eq!(fake.polled(0), vec![(0, 0), (1, 1)], "sessions: {sessions}");
         assert_eq!(fake.polled(1), vec![(0, 0), (1, 1), (2, 2), (3, 3)]);
         assert_eq!(fake.polled(2), vec![(0, 0), (1, 1)]);
-        // Long polls, not a storm.
+        // Long polling keeps the number of fetches low.
         assert!(fake.count(ApiKey::Fetch) < 40, "{}", fake.count(ApiKey::Fetch));
     }
 }
@@ -81,7 +81,7 @@ fn begins_where_it_is_told() {
         (From::End, earliest, vec![3]),
         (From::Reset, &[], vec![3]),
         (From::Reset, earliest, vec![0, 1, 2, 3]),
-        // The batch begins at 0: what lies below the position is dropped.
+        // The batch starts at 0; records below the position are dropped.
         (at(1), &[], vec![1, 2, 3]),
         (at(3), &[], vec![3]),
     ];
@@ -98,7 +98,7 @@ fn begins_where_it_is_told() {
     }
 }
 
-/// There is nothing as young as that yet: the question is asked again, and whatever came meanwhile is read.
+/// No record is that recent yet, so the lookup is retried, and records that arrived meanwhile are read.
 #[test]
 fn a_duration_on_a_quiet_topic_is_asked_again_after_a_requests_time() {
     let mut fake = Fake::new(1, 1);
@@ -112,7 +112,7 @@ fn a_duration_on_a_quiet_topic_is_asked_again_after_a_requests_time() {
     assert_eq!((fake.polled(0), fake.count(ApiKey::ListOffsets)), (vec![(0, 0)], 2));
 }
 
-/// The leader and its epoch are those of the topic that is gone; only the id tells them apart.
+/// The new topic has the same leader and epoch as the deleted one; only the id differs.
 #[test]
 fn a_topic_that_is_made_again_is_read_from_where_the_reset_says() {
     for sessions in [true, false] {
@@ -181,7 +181,8 @@ fn no_position_and_no_policy_is_an_exception() {
     assert_eq!(failure(&fake).unwrap().1, text);
 }
 
-/// A consumer has read to 4 in epoch 0; the next leader's log ends there at 2, and has other records since.
+/// The consumer has read to 4 in epoch 0. In the next leader's log that epoch ends at 2, followed by other
+/// records.
 fn truncated(policy: &str) -> Fake {
     let mut fake = Fake::new(2, 1);
     fake.produce(0, &["shop-0", "shop-1"]);
@@ -331,8 +332,8 @@ fn polls_at_most_max_poll_records_and_processes_them_one_by_one() {
     assert_eq!(fake.polled(0).len(), 12);
 }
 
-/// A position that moves by what the old leader sent, while the new one is asked, is behind the back of its session. How
-/// long a record takes decides when the program polls.
+/// If records of the old leader advanced the position during a fetch from the new one, the new session would
+/// be stale. The processing time per record determines when the application polls.
 #[test]
 fn what_an_old_leader_sent_is_used_up_before_the_new_one_is_asked() {
     for millis in 5..25 {
@@ -416,7 +417,7 @@ fn stop_closes_sessions_and_exits() {
     assert!(matches!(fake.events.last(), Some((_, ClientEvent::ClientClosed))));
 }
 
-/// A leader that is new does not tell an end (KIP-207), and gives what it can.
+/// A new leader rejects end offset lookups (KIP-207) but still serves fetches.
 #[test]
 fn a_reader_reads_on_after_it_was_not_told_where_a_partition_ends() {
     let mut fake = Fake::new(1, 1);

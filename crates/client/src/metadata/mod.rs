@@ -1,10 +1,11 @@
-//! What a client knows of the cluster: brokers, topics, leaders and their epochs (`Metadata.java`).
+//! The client's cache of cluster metadata: brokers, topics, leaders and their epochs (`Metadata.java`).
 //!
-//! The cache covers the topics that the client asked for, and is refreshed every `metadata.max.age.ms` and on errors
-//! that say it is stale. Leaders of an older epoch than one already seen are ignored (KIP-320), unless the topic was
-//! deleted and made again. Answers may also bring the new leader themselves (KIP-951).
+//! The cache covers the topics that the client uses, and is refreshed every `metadata.max.age.ms` and on
+//! errors that indicate stale metadata. A leader with an older epoch than the cached one is ignored
+//! (KIP-320), unless the topic was deleted and recreated. Produce and Fetch responses may also carry the new
+//! leader (KIP-951).
 //!
-//! This is a cache with a clock of its own for refreshes; [`crate::net`] sends the requests.
+//! This module only caches and schedules refreshes; [`crate::net`] sends the requests.
 
 #[cfg(test)]
 mod tests;
@@ -24,53 +25,49 @@ use wire::sorted::{SortedMap, SortedSet};
 use crate::Rng;
 use crate::backoff::Backoff;
 
-/// The first version of Metadata requests that may ask by id.
+/// First version of Metadata that can request topics by id.
 const FIRST_WITH_IDS: i16 = 12;
 
-/// A topic of the cache. Given out once per name and client, never used again for another.
+/// Index of a cached topic. Each name gets one index per client, which is never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TopicIndex(pub u32);
 
 /// A broker as clients see it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Broker {
-    /// Its id; bootstrap servers have negative ones.
+    /// Negative for bootstrap servers.
     pub id: i32,
-    /// Where it listens.
     pub endpoint: Endpoint,
-    /// Its rack.
     pub rack: Option<Arc<str>>,
 }
 
 /// A partition of a topic in the cache.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Partition {
-    /// The leader's id, if there is one.
     pub leader: Option<i32>,
     /// The highest leader epoch seen, -1 if none.
     pub leader_epoch: i32,
     /// The replicas' ids, in assignment order.
     pub replicas: Vec<i32>,
-    /// The replicas whose brokers are away.
+    /// Replicas whose brokers are offline.
     pub offline: Vec<i32>,
 }
 
 /// A topic of the cache.
 #[derive(Clone, Debug)]
 pub struct Topic {
-    /// Its name.
     pub name: Arc<str>,
-    /// Its id; zero while unknown.
+    /// Zero while unknown.
     pub id: Uuid,
-    /// The last error that an answer gave for it.
+    /// Error code in the latest response.
     pub error: ErrorCode,
-    /// Its partitions, by number; empty while the topic is unknown.
+    /// Indexed by partition number; empty while the topic is unknown.
     pub partitions: Vec<Partition>,
-    /// Whether an answer has spoken of it since it was added.
+    /// True once a response has covered the topic.
     pub answered: bool,
 }
 
-/// When metadata is asked for.
+/// Settings for metadata refreshes.
 #[derive(Clone, Copy, Debug)]
 pub struct MetadataSettings {
     /// `metadata.max.age.ms`.
@@ -79,15 +76,15 @@ pub struct MetadataSettings {
     pub retry_backoff: Backoff,
     /// `metadata.recovery.rebootstrap.trigger.ms`.
     pub rebootstrap_after: Nanos,
-    /// Whether brokers may make topics that are asked for.
+    /// Whether brokers may auto-create requested topics.
     pub allow_auto_create: bool,
 }
 
-/// The cache, and when to refresh it.
+/// The metadata cache and its refresh schedule.
 #[derive(Clone, Debug)]
 pub struct Metadata {
     settings: MetadataSettings,
-    /// The bootstrap servers are controllers, and so are the nodes that are asked for (`bootstrap.controllers`).
+    /// True if the bootstrap servers and the requested nodes are controllers (`bootstrap.controllers`).
     of_controllers: bool,
     bootstrap: Vec<Endpoint>,
     topics: Vec<Topic>,
@@ -99,24 +96,24 @@ pub struct Metadata {
     version: u64,
     wanted: bool,
     in_progress: bool,
-    /// The request under way was sent because of age alone.
+    /// True if the request in flight was sent only because the cache had expired.
     periodic: bool,
     last_success: Option<Instant>,
     not_before: Instant,
     failures: u32,
     no_progress: u32,
-    /// Since when an update is being tried without success.
+    /// Start of the current series of unsuccessful update attempts.
     trying_since: Option<Instant>,
-    /// Whether an error told the client to ask again while a request was under way.
+    /// True if topics were added while a request was in flight, so that another request is needed.
     added_meanwhile: bool,
-    /// All topics are asked for; those whose names match are added as they appear.
+    /// If set, all topics are requested, and matching ones are added as they appear.
     pattern: Option<TopicPattern>,
-    /// Topics whose names are wanted.
+    /// Ids of topics whose names are needed.
     wanted_ids: SortedSet<Uuid>,
     updates: u64,
 }
 
-/// The topics that a subscription by pattern wants (`SubscriptionState.matchesSubscribedPattern`).
+/// Topic filter of a pattern subscription (`SubscriptionState.matchesSubscribedPattern`).
 #[derive(Clone, Debug)]
 pub struct TopicPattern {
     regex: Regex,
@@ -124,21 +121,20 @@ pub struct TopicPattern {
 }
 
 impl TopicPattern {
-    /// From an expression that must match whole names. Java's classes are those of ASCII.
+    /// Compiles an expression that must match the entire name. Character classes are ASCII, as in Java.
     pub fn new(expression: &str, exclude_internal: bool) -> Option<TopicPattern> {
         let whole = alloc::format!("^(?:{expression})$");
         let regex = RegexBuilder::new(&whole).unicode(false).size_limit(1 << 20).build().ok()?;
         Some(TopicPattern { regex, exclude_internal })
     }
 
-    /// Whether the topic is wanted.
     pub fn matches(&self, topic: &str, is_internal: bool) -> bool {
         self.regex.is_match(topic.as_bytes()) && !(self.exclude_internal && is_internal)
     }
 }
 
 impl Metadata {
-    /// Knows nothing but where to begin.
+    /// Creates an empty cache that has only the bootstrap servers.
     pub fn new(bootstrap: Vec<Endpoint>, settings: MetadataSettings) -> Metadata {
         let mut metadata = Metadata {
             settings,
@@ -168,7 +164,7 @@ impl Metadata {
         metadata
     }
 
-    /// The topic's index; asks for the topic from now on, at once.
+    /// Returns the topic's index. A new topic is requested immediately and in all later updates.
     pub fn add_topic(&mut self, name: &str) -> TopicIndex {
         if let Some(&index) = self.by_name.get(name) {
             return index;
@@ -190,7 +186,7 @@ impl Metadata {
         index
     }
 
-    /// Asks for all topics from now on, and adds those that match; or stops to.
+    /// Sets or clears the pattern. With a pattern, all topics are requested and matching ones are added.
     pub fn set_pattern(&mut self, pattern: Option<TopicPattern>) {
         self.pattern = pattern;
         if self.pattern.is_some() {
@@ -199,7 +195,7 @@ impl Metadata {
         }
     }
 
-    /// Asks for topics of which only the ids are known, and adds them once they have names.
+    /// Requests topics that are known only by id; they are added once their names arrive.
     pub fn want_ids(&mut self, ids: &[Uuid]) {
         for &id in ids {
             if self.wanted_ids.insert(id) {
@@ -209,95 +205,90 @@ impl Metadata {
         self.wanted = true;
     }
 
-    /// Counts the answers that were taken.
+    /// Returns the number of responses applied so far.
     pub fn updates(&self) -> u64 {
         self.updates
     }
 
-    /// Whether nobody has asked for a refresh that has not come yet.
+    /// Returns true if no requested refresh is outstanding.
     pub fn is_fresh(&self) -> bool {
         !self.wanted && (self.periodic || !self.in_progress)
     }
 
-    /// A topic.
     pub fn topic(&self, index: TopicIndex) -> &Topic {
         &self.topics[index.0 as usize]
     }
 
-    /// All topics that were added, in the order in which they were.
+    /// Returns all topics in the order in which they were added.
     pub fn topics(&self) -> &[Topic] {
         &self.topics
     }
 
-    /// The index of a topic that was added.
+    /// Looks up a cached topic by name.
     pub fn topic_named(&self, name: &str) -> Option<TopicIndex> {
         self.by_name.get(name).copied()
     }
 
-    /// The index of a topic by its id.
+    /// Looks up a cached topic by id.
     pub fn topic_with_id(&self, id: Uuid) -> Option<TopicIndex> {
         self.by_id.get(&id).copied()
     }
 
-    /// A partition, if it is known.
     pub fn partition(&self, topic: TopicIndex, partition: i32) -> Option<&Partition> {
         self.topic(topic).partitions.get(usize::try_from(partition).ok()?)
     }
 
-    /// The leader of a partition, if it has one that is known.
+    /// Returns the leader of a partition, if known.
     pub fn leader(&self, topic: TopicIndex, partition: i32) -> Option<i32> {
         self.partition(topic, partition)?.leader
     }
 
-    /// The brokers, by id; before the first answer the bootstrap servers.
+    /// Returns the brokers sorted by id, or the bootstrap servers before the first response.
     pub fn brokers(&self) -> &[Broker] {
         &self.brokers
     }
 
-    /// A broker.
     pub fn broker(&self, id: i32) -> Option<&Broker> {
         self.brokers.binary_search_by_key(&id, |b| b.id).ok().map(|at| &self.brokers[at])
     }
 
-    /// Asks for the cluster's controllers instead of its brokers, from now on.
+    /// Switches to requesting the cluster's controllers instead of its brokers.
     pub fn ask_for_controllers(&mut self) {
         self.of_controllers = true;
     }
 
-    /// Whether it asks for the cluster's controllers instead of its brokers.
     pub fn is_of_controllers(&self) -> bool {
         self.of_controllers
     }
 
-    /// Whether only the bootstrap servers are known.
+    /// Returns true if only the bootstrap servers are known.
     pub fn is_bootstrap(&self) -> bool {
         self.brokers.first().is_none_or(|b| b.id < 0)
     }
 
-    /// The cluster's id.
     pub fn cluster_id(&self) -> Option<&Arc<str>> {
         self.cluster_id.as_ref()
     }
 
-    /// The broker that passes for the controller: under KRaft, any live one.
+    /// Returns the broker reported as controller; under KRaft this is any live broker.
     pub fn controller(&self) -> Option<i32> {
         self.controller
     }
 
-    /// Rises with each change of what is cached.
+    /// Returns a counter that increases with every change of the cache.
     pub fn version(&self) -> u64 {
         self.version
     }
 
-    /// Asks for a refresh as soon as the backoff allows.
+    /// Requests a refresh as soon as the backoff allows.
     pub fn request_update(&mut self) {
         self.wanted = true;
     }
 
-    /// Forgets leaders and brokers and begins at the bootstrap servers again (KIP-1102).
+    /// Forgets leaders and brokers and starts again from the bootstrap servers (KIP-1102).
     pub fn begin_again(&mut self) {
         let brokers = self.bootstrap.iter().enumerate();
-        // Ids ascend, as everywhere: the last server comes first.
+        // Brokers are sorted by id, so the last server comes first.
         self.brokers = brokers
             .rev()
             .map(|(i, to)| Broker { id: -1 - i as i32, endpoint: to.clone(), rack: None })
@@ -315,7 +306,7 @@ impl Metadata {
 
     // --- refreshing
 
-    /// When the next request is due; absent while one is under way.
+    /// Returns the time at which the next request is due; `None` while one is in flight.
     pub fn next_update(&self) -> Option<Instant> {
         if self.in_progress {
             return None;
@@ -327,22 +318,22 @@ impl Metadata {
         Some(expires.max(self.not_before))
     }
 
-    /// When the client gives up on the brokers that it knows, if updates go on failing.
+    /// Returns the time at which the client rebootstraps if updates keep failing.
     pub fn rebootstrap_at(&self) -> Option<Instant> {
         self.trying_since.map(|since| since + self.settings.rebootstrap_after)
     }
 
-    /// An update is due and is being tried.
+    /// Records that a due update is being attempted.
     pub fn trying(&mut self, now: Instant) {
         self.trying_since.get_or_insert(now);
     }
 
-    /// The time that updates have failed for counts anew.
+    /// Restarts the rebootstrap timer.
     pub fn give_up_trying(&mut self) {
         self.trying_since = None;
     }
 
-    /// The request for all topics that were added, at a version of the API.
+    /// Builds the request for all cached topics at the given API version.
     pub fn request(&self, version: i16) -> MetadataRequest<'_> {
         let mut topics = Vec::with_capacity(self.topics.len());
         for topic in &self.topics {
@@ -360,25 +351,25 @@ impl Metadata {
         }
     }
 
-    /// A request left.
+    /// Records that a request was sent.
     pub fn sent(&mut self) {
-        assert!(!self.in_progress, "one metadata request at a time");
+        assert!(!self.in_progress, "only one metadata request is in flight at a time");
         self.in_progress = true;
         self.periodic = !self.wanted;
         self.added_meanwhile = false;
     }
 
-    /// The request failed, or a connection broke while it was due.
+    /// Records that the request failed, or that a connection broke while one was due.
     pub fn failed(&mut self, now: Instant, rng: &mut Rng) {
         self.in_progress = false;
         self.not_before = now + self.settings.retry_backoff.after(self.failures, rng);
         self.failures = self.failures.saturating_add(1);
     }
 
-    /// Takes an answer.
+    /// Applies a response.
     pub fn answered(&mut self, now: Instant, response: &MetadataResponse<'_>, rng: &mut Rng) {
         if response.brokers.is_empty() {
-            // A broker that is starting up says so.
+            // A broker that is starting up returns no brokers.
             return self.failed(now, rng);
         }
         self.in_progress = false;
@@ -400,7 +391,7 @@ impl Metadata {
             self.not_before = now + self.settings.retry_backoff.after(0, rng);
         } else {
             self.not_before = now + self.settings.retry_backoff.after(self.no_progress, rng);
-            // Refreshes by age are no sign of a lack of progress.
+            // A periodic refresh without changes does not count as lack of progress.
             self.no_progress = if self.periodic { 0 } else { self.no_progress.saturating_add(1) };
         }
         if self.added_meanwhile {
@@ -409,7 +400,8 @@ impl Metadata {
         self.last_success = Some(now);
     }
 
-    /// Takes the leader that a Produce or Fetch answer told (KIP-951). Whether it was news.
+    /// Applies a leader hint from a Produce or Fetch response (KIP-951). Returns true if it changed the
+    /// cache.
     pub fn leader_told(&mut self, topic: TopicIndex, partition: i32, leader: i32, epoch: i32) -> bool {
         let known = self.broker(leader).is_some();
         let topic = &mut self.topics[topic.0 as usize];
@@ -426,7 +418,7 @@ impl Metadata {
         true
     }
 
-    /// Takes the endpoint of a broker that an answer told beside a new leader.
+    /// Applies a broker endpoint that came with a leader hint.
     pub fn broker_told(&mut self, broker: Broker) {
         match self.brokers.binary_search_by_key(&broker.id, |b| b.id) {
             Ok(at) => self.brokers[at] = broker,
@@ -454,11 +446,11 @@ impl Metadata {
         changed
     }
 
-    /// Adds a topic that the pattern wants, or that was wanted by its id.
+    /// Adds a topic that matches the pattern or was requested by id.
     fn add_matching(&mut self, told: &MetadataResponseTopic<'_>) {
         let Some(name) = told.name.as_deref().filter(|_| ErrorCode(told.error_code) == ErrorCode::NONE)
         else {
-            // What has been deleted will not be named any more.
+            // A deleted topic will never be resolved.
             self.wanted_ids.remove(&told.topic_id);
             return;
         };
@@ -467,12 +459,12 @@ impl Metadata {
         if (by_id || matches) && !self.by_name.contains_key(name) {
             let (wanted, meanwhile) = (self.wanted, self.added_meanwhile);
             self.add_topic(name);
-            // This very answer is what it would be asked for.
+            // This response already covers the topic, so no further update is needed.
             (self.wanted, self.added_meanwhile) = (wanted, meanwhile);
         }
     }
 
-    /// An answer about all topics says of those that it does not name that they are not there.
+    /// Marks cached topics as unknown if a response for all topics omits them.
     fn lose_unnamed(&mut self, response: &MetadataResponse<'_>) -> bool {
         let mut named: Vec<&str> = response.topics.iter().filter_map(|topic| topic.name.as_deref()).collect();
         named.sort_unstable();
@@ -502,7 +494,7 @@ impl Metadata {
         if error != ErrorCode::NONE {
             self.wanted |= error.refreshes_metadata();
             let known = !topic.partitions.is_empty();
-            // The topic is gone; its leader epochs are remembered with its id, in case the answer was stale.
+            // The topic is gone. Its id and leader epochs are kept in case the response was stale.
             for partition in &mut topic.partitions {
                 partition.leader = None;
             }
@@ -521,7 +513,7 @@ impl Metadata {
             self.by_id.insert(told.topic_id, index);
         }
         for partition in &told.partitions {
-            // A leader whose broker is not there is none that anybody could talk to.
+            // A leader that is missing from the broker list is unreachable and counts as no leader.
             let is_known = self.brokers.binary_search_by_key(&partition.leader_id, |b| b.id).is_ok();
             let leader = Some(partition.leader_id).filter(|_| is_known);
             let count = told.partitions.len();
@@ -533,14 +525,15 @@ impl Metadata {
     }
 }
 
-/// Whether the partition changed, and whether the answer is stale or says that there is no leader.
+/// Returns whether the partition changed, and whether its error (stale metadata, no leader) calls for another
+/// refresh.
 fn take_partition(
     partitions: &mut Vec<Partition>,
     told: &MetadataResponsePartition,
     leader: Option<i32>,
     count: usize,
 ) -> (bool, bool) {
-    // Partitions are numbered without gaps: what lies beyond their number is no partition.
+    // Partitions are numbered without gaps, so an index beyond the count is invalid.
     let Some(at) = usize::try_from(told.partition_index).ok().filter(|&at| at < count.max(partitions.len()))
     else {
         return (false, false);

@@ -21,7 +21,7 @@ fn metadata() -> Metadata {
     Metadata::new(vec![Endpoint::new("a", 1), Endpoint::new("b", 2)], settings)
 }
 
-/// Brokers, and the leader and epoch of each partition of topic `t`.
+/// Builds a response with these brokers and the leader and epoch of each partition of topic `t`.
 fn answer(brokers: &[i32], id: u8, partitions: &[(i32, i32)]) -> MetadataResponse<'static> {
     let broker =
         |&node_id: &i32| MetadataResponseBroker { node_id, host: Cow::Borrowed("h"), port: 9092, rack: None };
@@ -108,7 +108,7 @@ fn a_new_topic_is_asked_for_at_once() {
     let request = metadata.request(13);
     let names: Vec<_> = request.topics.unwrap().into_iter().map(|topic| topic.name.unwrap()).collect();
     assert_eq!(names, ["t", "u"]);
-    // One that is added while a request is under way is not in it.
+    // A topic added while a request is in flight is not covered by it.
     metadata.sent();
     metadata.add_topic("v");
     metadata.answered(ms(1001), &answer(&[1], 1, &[(1, 0)]), &mut rng(1));

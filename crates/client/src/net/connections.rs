@@ -1,4 +1,4 @@
-//! Connections as they come and go: set up with ApiVersions, answered, throttled, broken, timed out.
+//! Connection lifecycle: setup with ApiVersions, responses, throttling, disconnects and timeouts.
 
 use alloc::format;
 
@@ -13,7 +13,7 @@ use super::{Done, NetworkClient, Outcome};
 use crate::event::ClientEvent;
 use crate::io::{Output, Outputs};
 
-/// The client software that ApiVersions names.
+/// Client software name and version sent in ApiVersions.
 const SOFTWARE: (&str, &str) = ("apache-kafka-java", "4.3.1");
 
 impl<C> NetworkClient<C> {
@@ -25,7 +25,8 @@ impl<C> NetworkClient<C> {
         self.nodes.iter().position(|node| node.conn == Some(conn))
     }
 
-    /// Takes the brokers of the metadata over. Connections to brokers that are no longer there stay until they break.
+    /// Syncs the nodes with the brokers in the metadata. Connections to removed brokers stay open until they
+    /// break.
     #[cold]
     #[inline(never)]
     pub(super) fn take_nodes(&mut self) {
@@ -53,7 +54,7 @@ impl<C> NetworkClient<C> {
     #[inline(never)]
     pub(super) fn connect(&mut self, now: Instant, at: usize, out: &mut Outputs) {
         let node = &mut self.nodes[at];
-        assert!(node.conn.is_none(), "one connection for each node");
+        assert!(node.conn.is_none(), "a node has at most one connection");
         let conn = out.next_conn();
         node.connecting(now, conn);
         out.items.push(Output::Connect { conn, to: node.endpoint.clone() });
@@ -91,7 +92,7 @@ impl<C> NetworkClient<C> {
             out.event(|| ClientEvent::Warning { text });
             return self.drop_connection(now, at, false, out);
         }
-        let InFlight { correlation, key, version, kind, .. } = node.answered().expect("just seen");
+        let InFlight { correlation, key, version, kind, .. } = node.answered().expect("the oldest request in flight was checked above");
         if let Some(time) = throttle_time(&frame, key, version) {
             node.throttle(now, time);
             self.throttled = true;
@@ -107,7 +108,7 @@ impl<C> NetworkClient<C> {
         }
     }
 
-    /// Brokers that wanted to be left alone may be sent to again when their time is over.
+    /// Unthrottles the brokers whose throttle time has expired.
     pub(super) fn end_throttles(&mut self, now: Instant) {
         self.throttled = false;
         for node in &mut self.nodes {
@@ -140,7 +141,7 @@ impl<C> NetworkClient<C> {
         }
     }
 
-    /// An answer could not be decoded: the connection is closed.
+    /// Closes the connection after a response could not be decoded.
     pub fn undecodable_answer(
         &mut self,
         now: Instant,
@@ -196,7 +197,7 @@ impl<C> NetworkClient<C> {
         }
     }
 
-    /// A connection is gone: what was in flight ends, and the metadata may be stale.
+    /// Fails the requests in flight on a lost connection and requests a metadata update.
     fn disconnected(&mut self, now: Instant, at: usize, timed_out: bool) {
         let node = &mut self.nodes[at];
         node.disconnected(now, &mut self.rng);
@@ -238,7 +239,7 @@ impl<C> NetworkClient<C> {
             }
         }
         for node in &mut self.nodes {
-            // Who still wants it says so again.
+            // An owner that still needs the connection will request it again.
             node.wanted &= node.is_blacked_out(now);
         }
     }

@@ -1,16 +1,16 @@
-//! Connections to brokers, requests over them, and the refresh of metadata (`NetworkClient.java`).
+//! Connections to brokers, requests over them, and metadata refreshes (`NetworkClient.java`).
 //!
-//! One connection per broker, made when it is first needed. A connection begins with ApiVersions at version 4, or
-//! what the broker says it has; each request then takes the latest version that both sides know. A request that is
-//! not answered within its time-out closes the connection, as Java's client does, and everything that is in flight
-//! on it comes back as timed out. A broker that cannot be reached is left alone for `reconnect.backoff.ms` to
-//! `reconnect.backoff.max.ms`, and a connection that is not made within `socket.connection.setup.timeout.ms` is
-//! given up.
+//! There is one connection per broker, opened on first use. It starts with ApiVersions at version 4, or a
+//! lower one that the broker supports; each later request uses the latest version common to both sides. As in
+//! Java, a request timeout closes the connection, and all requests in flight on it complete as timed out.
+//! Reconnects back off from `reconnect.backoff.ms` to `reconnect.backoff.max.ms`, and a connection attempt is
+//! abandoned after `socket.connection.setup.timeout.ms`.
 //!
-//! A broker that answers with a time to wait is sent nothing until that is over (KIP-219).
+//! After a response with a throttle time, nothing is sent to that broker until the time has passed (KIP-219).
 //!
-//! What an owner sends carries a call of type `C`, which comes back exactly once in [`NetworkClient::next_done`].
-//! After each input the owner takes these, sends what it now can, and stores [`NetworkClient::next_deadline`].
+//! Each request carries a context of type `C`, which [`NetworkClient::next_completion`] returns exactly once.
+//! After each input, the owner takes the completions, sends what it can, and stores
+//! [`NetworkClient::next_deadline`].
 
 mod connections;
 mod node;
@@ -35,10 +35,10 @@ use crate::metadata::{Metadata, MetadataSettings};
 pub use node::Features;
 use node::{InFlight, Kind, Node};
 
-/// What a client says that finds none of its bootstrap servers by name.
+/// Error message of a client that can resolve none of its bootstrap servers.
 pub const NO_BOOTSTRAP: &str = "No resolvable bootstrap urls given in bootstrap.servers";
 
-/// How connections are made and kept.
+/// Connection settings.
 #[derive(Clone, Debug)]
 pub struct NetSettings {
     /// `client.id`.
@@ -51,56 +51,52 @@ pub struct NetSettings {
     pub setup_timeout: Backoff,
     /// `connections.max.idle.ms`.
     pub max_idle: Nanos,
-    /// Requests in flight on one connection.
+    /// Maximum number of requests in flight per connection.
     pub max_in_flight: usize,
-    /// `metadata.recovery.strategy` is `rebootstrap`.
+    /// True if `metadata.recovery.strategy` is `rebootstrap`.
     pub rebootstrap: bool,
 }
 
-/// The kind of nodes that controllers are, in DescribeCluster.
+/// Endpoint type of controllers in DescribeCluster.
 pub(crate) const CONTROLLERS: i8 = 2;
 
-/// How a request ended.
+/// Outcome of a request.
 #[derive(Clone, Debug)]
 pub enum Outcome {
-    /// The frame of its response, header included.
+    /// The response frame, including its header.
     Answered(Rope),
-    /// No answer is expected, and the request left.
+    /// The request was sent and expects no response.
     Sent,
-    /// The connection broke, or was never made, after the request was handed over.
+    /// The connection was lost or never established after the request was submitted.
     Disconnected,
-    /// The connection was closed because some request on it was not answered in time.
+    /// The connection was closed because one of its requests timed out.
     TimedOut,
 }
 
-/// A request that ended.
+/// A completed request.
 #[derive(Clone, Debug)]
 pub struct Done<C> {
-    /// What the owner gave with it.
+    /// Context that the owner passed to `send`.
     pub call: C,
-    /// The broker.
+    /// Id of the broker.
     pub node: i32,
-    /// The API.
     pub key: ApiKey,
-    /// The version in which it was sent.
     pub version: i16,
-    /// Its correlation id.
     pub correlation: i32,
-    /// How it ended.
     pub outcome: Outcome,
 }
 
 impl<C> Done<C> {
-    /// Decodes the answer, if there is one.
+    /// Decodes the response frame at the request's version.
     pub fn decode<'a, R: Request<'a>>(&self, frame: &'a Rope) -> Result<R::Response<'a>, DecodeError> {
         decode_response::<R>(frame, self.version).map(|(_, body)| body)
     }
 }
 
-/// Why a node cannot be sent to.
+/// Reason why a node cannot take a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NotReady {
-    /// A connection is being made, is full, or will be tried again when the backoff is over.
+    /// The connection is being established, is full, or is in its reconnect backoff.
     Waits,
     /// There is no such broker in the metadata.
     Unknown,
@@ -110,14 +106,14 @@ pub enum NotReady {
 #[derive(Clone, Debug)]
 pub struct NetworkClient<C> {
     settings: NetSettings,
-    /// The cache. Kept up to date by this client.
+    /// Metadata cache, kept up to date by this client.
     pub metadata: Metadata,
     metadata_version: u64,
-    /// A metadata request is due and waits for a broker that it can be sent to.
+    /// True while a due metadata request is waiting for a ready broker.
     metadata_waits: bool,
     nodes: Vec<Node<C>>,
     features: Features,
-    /// Whether some node is throttled.
+    /// True if any node is throttled.
     throttled: bool,
     next_correlation: i32,
     done: VecDeque<Done<C>>,
@@ -125,7 +121,7 @@ pub struct NetworkClient<C> {
 }
 
 impl<C> NetworkClient<C> {
-    /// A client that knows its bootstrap servers.
+    /// Creates a client that starts from the given bootstrap servers.
     pub fn new(
         bootstrap: Vec<Endpoint>,
         settings: NetSettings,
@@ -149,7 +145,7 @@ impl<C> NetworkClient<C> {
         client
     }
 
-    /// The client's only randomness, for its owner.
+    /// Returns the client's random generator, for use by its owner.
     pub fn rng(&mut self) -> &mut Rng {
         &mut self.rng
     }
@@ -166,12 +162,12 @@ impl<C> NetworkClient<C> {
 
     // --- inputs
 
-    /// Takes what concerns connections; everything else is the owner's.
+    /// Handles connection events and timers; other inputs are left to the owner.
     pub fn handle(&mut self, now: Instant, input: &Input, out: &mut Outputs) {
         self.take(now, input.clone(), out);
     }
 
-    /// The same for an input that nobody else needs.
+    /// Like [`NetworkClient::handle`], but consumes the input.
     #[inline]
     pub fn take(&mut self, now: Instant, input: Input, out: &mut Outputs) {
         if self.throttled {
@@ -182,33 +178,35 @@ impl<C> NetworkClient<C> {
             Input::ConnectFailed { conn, why } => self.closed(now, conn, why, out),
             Input::Closed { conn, why } => self.closed(now, conn, why, out),
             Input::Frame { conn, frame } => self.frame(now, conn, frame, out),
-            // Mostly it is the owner's time that has come.
+            // Fast path: most timers belong to the owner.
             Input::Timer if self.nodes.iter().all(|node| node.is_calm(now, self.settings.max_idle)) => {}
             Input::Timer => self.time_out(now, out),
             Input::Start | Input::Stop | Input::Stdin { .. } | Input::StdinClosed => {}
         }
     }
 
-    /// The next request that ended.
+    /// Takes the next completed request.
     #[inline]
     pub fn next_done(&mut self) -> Option<Done<C>> {
         self.done.pop_front()
     }
 
-    /// When the client wants [`Input::Timer`], its metadata included.
+    /// Returns the time at which the client needs [`Input::Timer`], including for metadata refreshes.
     pub fn next_deadline(&self) -> Option<Instant> {
         let nodes = self.nodes.iter().map(|node| node.deadline(self.settings.max_idle));
         nodes.fold(Instant::NEVER, Instant::min).or_sooner(self.metadata_deadline()).if_ever()
     }
 
-    /// The same for an owner that does not wake up because of a request's time, and only looks at it when it is awake.
+    /// Like [`NetworkClient::next_deadline`], but without the timeouts of the owner's requests, for an owner
+    /// that checks those only when it is awake anyway.
     pub fn next_deadline_of_connections(&self) -> Option<Instant> {
         let nodes = self.nodes.iter().map(|node| node.deadline_of_connection(self.settings.max_idle));
         nodes.fold(Instant::NEVER, Instant::min).or_sooner(self.metadata_deadline()).if_ever()
     }
 
     fn metadata_deadline(&self) -> Option<Instant> {
-        // An update that waits for a connection is woken by the connection, or by the end of a node's backoff.
+        // An update that waits for a connection is woken by a connection event or the end of a node's
+        // backoff.
         if self.metadata_waits {
             self.metadata.rebootstrap_at().filter(|_| self.settings.rebootstrap)
         } else {
@@ -218,7 +216,8 @@ impl<C> NetworkClient<C> {
 
     // --- sending
 
-    /// Whether a request may be sent to the broker now; begins to connect if it may be tried.
+    /// Succeeds if a request can be sent to the broker now. Otherwise starts connecting if the backoff
+    /// allows.
     pub fn ready(&mut self, now: Instant, id: i32, out: &mut Outputs) -> Result<(), NotReady> {
         let max_in_flight = self.settings.max_in_flight;
         let at = self.position(id).ok_or(NotReady::Unknown)?;
@@ -233,27 +232,27 @@ impl<C> NetworkClient<C> {
         Err(NotReady::Waits)
     }
 
-    /// Whether a request may be sent to the broker now.
+    /// Returns true if a request can be sent to the broker now.
     pub fn is_ready(&self, id: i32) -> bool {
         self.position(id).is_some_and(|at| self.nodes[at].can_send(self.settings.max_in_flight))
     }
 
-    /// Whether the broker could not be reached and is left alone for a while.
+    /// Returns true if the broker is unknown or in its reconnect backoff.
     pub fn is_unavailable(&self, now: Instant, id: i32) -> bool {
         self.position(id).is_none_or(|at| self.nodes[at].is_blacked_out(now))
     }
 
-    /// The requests in flight to a broker.
+    /// Returns the number of requests in flight to a broker.
     pub fn in_flight(&self, id: i32) -> usize {
         self.position(id).map_or(0, |at| self.nodes[at].in_flight.len())
     }
 
-    /// The requests in flight to all brokers.
+    /// Returns the number of requests in flight to all brokers.
     pub fn in_flight_total(&self) -> usize {
         self.nodes.iter().map(|node| node.in_flight.len()).sum()
     }
 
-    /// The latest version, at most `latest`, of an API that both the broker and this crate know.
+    /// Returns the highest version of an API, up to `latest`, that both the broker and this crate support.
     #[inline]
     pub fn version(&self, id: i32, key: ApiKey, latest: i16) -> Option<i16> {
         let node = &self.nodes[self.position(id)?];
@@ -262,18 +261,18 @@ impl<C> NetworkClient<C> {
         Some(node.versions.range(key)?.intersect(ours)?.max)
     }
 
-    /// The versions of an API that the broker advertised.
+    /// Returns the version range that the broker advertised for an API.
     pub fn broker_versions(&self, id: i32, key: ApiKey) -> Option<VersionRange> {
         self.nodes[self.position(id)?].versions.range(key)
     }
 
-    /// The latest features that any broker told of when it was connected to (`ApiVersions.java`): who keeps its
-    /// connections hears of no change.
+    /// Returns the newest features reported during any connection setup (`ApiVersions.java`). A client that
+    /// keeps its connections does not see later changes.
     pub fn features(&self) -> Features {
         self.features
     }
 
-    /// Sends a request to a broker that is ready. `call` comes back when it ended.
+    /// Sends a request to a ready broker. `call` is returned with the completion.
     pub fn send<'r, R: Request<'r>>(
         &mut self,
         now: Instant,
@@ -287,13 +286,15 @@ impl<C> NetworkClient<C> {
         self.send_with(now, id, R::KEY, options, call, out, |_, _| frame);
     }
 
-    /// The frame of the next request. A text of the user's that fits into none ends the process, as it does in Java.
+    /// Encodes the next request. As in Java, a user-supplied string that is too long to encode terminates the
+    /// process.
     fn encode<'r, R: Request<'r>>(&self, version: i16, request: &R, out: &mut Outputs) -> Rope {
         encode_request(version, self.next_correlation, Some(&self.settings.client_id), request)
             .unwrap_or_else(|error| end_unsent(R::KEY, &error, out))
     }
 
-    /// The same for a request that `encode` makes a frame of, size included, with its correlation id and the client's.
+    /// Like [`NetworkClient::send`], but `encode` builds the frame, including its size, from the correlation
+    /// id and the client id.
     #[allow(clippy::too_many_arguments, reason = "as `send`, with the API that its request would name")]
     pub fn send_with(
         &mut self,
@@ -305,8 +306,8 @@ impl<C> NetworkClient<C> {
         out: &mut Outputs,
         encode: impl FnOnce(i32, &str) -> Rope,
     ) {
-        let at = self.position(id).expect("a node that is ready is known");
-        assert!(self.nodes[at].can_send(self.settings.max_in_flight), "send to a node that is not ready");
+        let at = self.position(id).expect("a ready node is in the node list");
+        assert!(self.nodes[at].can_send(self.settings.max_in_flight), "requests are sent only to ready nodes");
         let version = options.version;
         let correlation = self.transmit_frame(now, at, encode, out);
         if options.answered {
@@ -319,16 +320,16 @@ impl<C> NetworkClient<C> {
         }
     }
 
-    /// Closes the connection to a broker, for example because of an answer that makes no sense. Requests in flight
-    /// on it end as disconnected.
+    /// Closes the connection to a broker, for example after an invalid response. Its requests in flight
+    /// complete as disconnected.
     pub fn disconnect(&mut self, now: Instant, id: i32, out: &mut Outputs) {
         if let Some(at) = self.position(id) {
             self.drop_connection(now, at, false, out);
         }
     }
 
-    /// Keeps a connection of its own to a broker, under the id `id`, which is no broker's: where a consumer's group has
-    /// its coordinator, commits and heartbeats do not wait behind a Fetch.
+    /// Registers a separate connection to a broker under `id`, which is not a broker id. This keeps commits
+    /// and heartbeats to a group coordinator from queuing behind a Fetch.
     pub fn pin(&mut self, now: Instant, id: i32, endpoint: Endpoint, out: &mut Outputs) {
         match self.nodes.binary_search_by_key(&id, |node| node.id) {
             Ok(at) if self.nodes[at].endpoint == endpoint => {}
@@ -345,7 +346,7 @@ impl<C> NetworkClient<C> {
         }
     }
 
-    /// Closes all connections; nothing comes back any more.
+    /// Closes all connections and discards pending completions.
     pub fn close(&mut self, out: &mut Outputs) {
         for node in &mut self.nodes {
             if let Some(conn) = node.conn.take() {
@@ -356,8 +357,8 @@ impl<C> NetworkClient<C> {
         self.done.clear();
     }
 
-    /// The broker with the fewest requests in flight, connected ones first; begins to connect if it must.
-    /// `None`: none can be sent to now.
+    /// Returns the ready broker with the fewest requests in flight. If none is ready, starts connecting where
+    /// necessary and returns `None`.
     pub fn least_loaded(&mut self, now: Instant, out: &mut Outputs) -> Option<i32> {
         match self.choose(now) {
             Choice::Ready(at) => Some(self.nodes[at].id),
@@ -398,7 +399,7 @@ impl<C> NetworkClient<C> {
         let frame = encode(correlation, &self.settings.client_id);
         let node = &mut self.nodes[at];
         node.last_used = now;
-        let conn = node.conn.expect("a node that is sent to has a connection");
+        let conn = node.conn.expect("a node is connected before a request is sent to it");
         out.items.push(Output::Send { conn, frame });
         correlation
     }
@@ -409,7 +410,7 @@ impl<C> NetworkClient<C> {
         correlation
     }
 
-    /// Takes over brokers that the owner told to the metadata.
+    /// Picks up brokers that the owner has added to the metadata.
     pub fn sync_nodes(&mut self) {
         if self.metadata_version != self.metadata.version() {
             self.take_nodes();
@@ -417,19 +418,18 @@ impl<C> NetworkClient<C> {
     }
 }
 
-/// How a request is sent.
 #[derive(Clone, Copy, Debug)]
 pub struct SendOptions {
-    /// Its version: one that [`NetworkClient::version`] gave.
+    /// A version returned by [`NetworkClient::version`].
     pub version: i16,
-    /// Until when the answer must come; `request.timeout.ms` unless given.
+    /// Request timeout; `None` means `request.timeout.ms`.
     pub timeout: Option<Nanos>,
-    /// Whether there will be an answer.
+    /// False for a request without a response (acks=0).
     pub answered: bool,
 }
 
 impl SendOptions {
-    /// At a version, with an answer within `request.timeout.ms`.
+    /// Returns options for a request at `version` that expects a response within `request.timeout.ms`.
     pub fn at(version: i16) -> SendOptions {
         SendOptions { version, timeout: None, answered: true }
     }
@@ -442,7 +442,7 @@ enum Choice {
     Nothing,
 }
 
-/// The sooner of two deadlines.
+/// Returns the earlier of two optional deadlines.
 pub(crate) fn sooner(a: Option<Instant>, b: Option<Instant>) -> Option<Instant> {
     match (a, b) {
         (Some(a), Some(b)) => Some(a.min(b)),
@@ -450,7 +450,7 @@ pub(crate) fn sooner(a: Option<Instant>, b: Option<Instant>) -> Option<Instant> 
     }
 }
 
-/// Ends the process. The empty frame is never sent: a command drops what comes behind its end.
+/// Terminates the process. The empty frame is never sent, because a command drops all outputs after its exit.
 #[cold]
 fn end_unsent(key: ApiKey, error: &EncodeError, out: &mut Outputs) -> Rope {
     let EncodeError::TooLong { len } = error else {

@@ -20,7 +20,7 @@ pub(super) enum State {
     Ready,
 }
 
-/// Whose request it is.
+/// Originator of a request.
 #[derive(Clone, Debug)]
 pub(super) enum Kind<C> {
     Versions,
@@ -28,7 +28,7 @@ pub(super) enum Kind<C> {
     Call(C),
 }
 
-/// A request that was sent and not answered yet.
+/// A request that awaits its response.
 #[derive(Clone, Debug)]
 pub(super) struct InFlight<C> {
     pub correlation: i32,
@@ -38,10 +38,10 @@ pub(super) struct InFlight<C> {
     pub kind: Kind<C>,
 }
 
-/// What is finalized in a cluster, as far as clients care.
+/// Finalized cluster features that matter to clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Features {
-    /// It grows with every change; -1 if nothing is known.
+    /// Increases with every change; -1 if unknown.
     pub epoch: i64,
     /// The level of `transaction.version`.
     pub transaction_version: i16,
@@ -53,7 +53,7 @@ impl Default for Features {
     }
 }
 
-/// What a broker's ApiVersions said.
+/// Contents of a broker's ApiVersions response.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Versions {
     ranges: Vec<(i16, VersionRange)>,
@@ -62,7 +62,7 @@ pub(super) struct Versions {
 
 impl Versions {
     pub fn range(&self, key: ApiKey) -> Option<VersionRange> {
-        // Brokers serve the first APIs without a gap, and these are the busy ones.
+        // Fast path: the first API keys, which are the busy ones, have no gaps, so the key is the index.
         if let Some((_, range)) = self.ranges.get(key as usize).filter(|(there, _)| *there == key as i16) {
             return Some(*range);
         }
@@ -70,7 +70,8 @@ impl Versions {
         Some(self.ranges[at].1)
     }
 
-    /// Takes the answer. A broker that does not know the version answers with a body of version 0.
+    /// Applies an ApiVersions response. A broker that does not support the version responds with a version 0
+    /// body.
     pub fn take(&mut self, frame: &Rope, version: i16) -> Result<ErrorCode, DecodeError> {
         let mut reader = Reader::new(frame);
         ResponseHeader::decode(&mut reader, ApiKey::ApiVersions, version)?;
@@ -95,22 +96,22 @@ impl Versions {
 pub(super) struct Node<C> {
     pub id: i32,
     pub endpoint: Endpoint,
-    /// Whether the metadata names it.
+    /// True if the node is in the metadata.
     pub known: bool,
-    /// It is a connection of its own to a group's coordinator, which no metadata names.
+    /// True for a dedicated coordinator connection, which is not in the metadata.
     pub pinned: bool,
     pub state: State,
     pub conn: Option<ConnId>,
     pub versions: Versions,
     pub in_flight: VecDeque<InFlight<C>>,
-    /// The soonest deadline of these, while there are any.
+    /// Earliest deadline of `in_flight`; valid only while that is not empty.
     answer_by: Instant,
     pub last_attempt: Option<Instant>,
     pub last_used: Instant,
     pub setup_timeout: Nanos,
-    /// Somebody waits for its backoff to end.
+    /// True if the owner is waiting for the reconnect backoff to end.
     pub wanted: bool,
-    /// It asked to be left alone until then.
+    /// End of the throttle time that the broker requested.
     throttled_until: Option<Instant>,
     reconnect_after: Nanos,
     failures: u32,
@@ -161,7 +162,7 @@ impl<C> Node<C> {
             self.in_flight.iter().map(|request| request.deadline).fold(Instant::NEVER, Instant::min);
     }
 
-    /// Whether it is still to be left alone; forgets that it was, once it is not.
+    /// Returns true if the node is still throttled, and clears an expired throttle.
     pub fn is_throttled(&mut self, now: Instant) -> bool {
         self.throttled_until = self.throttled_until.filter(|until| *until > now);
         self.throttled_until.is_some()
@@ -200,7 +201,7 @@ impl<C> Node<C> {
         self.in_flight.push_back(request);
     }
 
-    /// Takes the oldest request out of flight.
+    /// Removes the oldest request in flight.
     #[inline]
     pub fn answered(&mut self) -> Option<InFlight<C>> {
         if self.in_flight.len() > 1 {
@@ -238,19 +239,19 @@ impl<C> Node<C> {
         self.conn.is_some() && self.in_flight.is_empty() && self.last_used + max_idle <= now
     }
 
-    /// Whether a timer has nothing to do here.
+    /// Returns true if a timer has nothing to do for this node.
     #[inline]
     pub fn is_calm(&self, now: Instant, max_idle: Nanos) -> bool {
         !self.wanted && self.state != State::Connecting && self.deadline(max_idle) > now
     }
 
-    /// When something happens here without an input.
+    /// Returns the time of the node's next timeout or backoff expiry.
     #[inline]
     pub fn deadline(&self, max_idle: Nanos) -> Instant {
         self.deadline_with(max_idle, self.answer_by)
     }
 
-    /// Without the deadlines of the owner's requests.
+    /// Like `deadline`, but ignores the timeouts of the owner's requests.
     pub fn deadline_of_connection(&self, max_idle: Nanos) -> Instant {
         let own = self.in_flight.iter().filter(|request| !matches!(request.kind, Kind::Call(_)));
         self.deadline_with(max_idle, own.map(|request| request.deadline).fold(Instant::NEVER, Instant::min))

@@ -1,4 +1,4 @@
-//! The refresh of metadata: which broker is asked, and what becomes of its answer.
+//! Metadata refreshes: choosing a broker, sending the request and handling the response.
 
 use alloc::format;
 
@@ -16,7 +16,7 @@ use crate::backoff::below;
 use crate::event::{ClientEvent, REBOOTSTRAPPING};
 use crate::io::{Output, Outputs};
 
-/// What is told of controllers, as the cache takes it of brokers.
+/// Converts a list of controllers to a Metadata response, so that the cache can treat them as brokers.
 fn as_metadata<'a>(response: &'a DescribeClusterResponse<'_>) -> MetadataResponse<'a> {
     let node = |b: &'a wire::messages::describe_cluster_response::DescribeClusterBroker<'_>| {
         MetadataResponseBroker {
@@ -35,7 +35,7 @@ fn as_metadata<'a>(response: &'a DescribeClusterResponse<'_>) -> MetadataRespons
 }
 
 impl<C> NetworkClient<C> {
-    /// Sends a metadata request if one is due and can be sent. To be called after the owner took what ended.
+    /// Sends a metadata request if one is due and can be sent. Call this after taking the completions.
     #[inline]
     pub fn maybe_update_metadata(&mut self, now: Instant, out: &mut Outputs) {
         self.metadata_waits = false;
@@ -72,7 +72,7 @@ impl<C> NetworkClient<C> {
         let id = self.nodes[at].id;
         let of_controllers = self.metadata.is_of_controllers();
         let key = if of_controllers { ApiKey::DescribeCluster } else { ApiKey::Metadata };
-        // Of the kinds of nodes only DescribeCluster from version 1 on speaks (KIP-919).
+        // The endpoint type exists only from version 1 of DescribeCluster (KIP-919).
         let Some(version) = self.version(id, key, i16::MAX).filter(|v| !of_controllers || *v >= 1) else {
             self.metadata.failed(now, &mut self.rng);
             return;

@@ -1,4 +1,4 @@
-//! Connections: handshake, time-outs, backoff.
+//! Tests of connections: handshake, timeouts, backoff.
 
 use alloc::boxed::Box;
 use alloc::vec;
@@ -74,7 +74,7 @@ fn a_broker_that_refuses_is_left_alone_for_longer_and_longer() {
     fake.start(&mut shop);
     fake.run(&mut shop, ms(20_000));
     let at = warnings(&fake, "could not be established");
-    // The reconnect backoff and that of the metadata, which is what the connection is wanted for.
+    // Each wait combines the reconnect backoff with that of the metadata request that needs the connection.
     let waits: Vec<u64> = at.windows(2).map(|pair| pair[1].since(pair[0]).as_millis()).collect();
     for (waited, term) in waits.iter().zip([100, 200, 400, 800, 1000, 1000]) {
         let bounds = term * 8 / 10..=(term * 12 / 10).min(1000) + 2;
@@ -140,7 +140,7 @@ fn a_client_whose_brokers_are_all_gone_begins_again_at_its_bootstrap_servers() {
     assert!(fake.acked().len() > before + 20);
 }
 
-/// It would be woken at once, again and again.
+/// Otherwise its timer would fire in a busy loop.
 #[test]
 fn a_client_that_never_begins_again_does_not_wait_for_the_time_of_it() {
     let mut fake = Fake::new(2, 1);
@@ -169,7 +169,7 @@ fn a_broker_that_says_so_is_left_alone() {
             partition_responses: vec![part],
             ..TopicProduceResponse::default()
         };
-        // The third answer tells of three seconds.
+        // The third response has a throttle time of three seconds.
         let throttle_time_ms = if answered == 3 { 3000 } else { 0 };
         let response =
             ProduceResponse { responses: vec![topic], throttle_time_ms, ..ProduceResponse::default() };

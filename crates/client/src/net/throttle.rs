@@ -1,7 +1,8 @@
-//! How long a broker wants to be left alone (KIP-219; `AbstractResponse.throttleTimeMs` and `shouldClientThrottle`).
+//! Client-side throttling (KIP-219; `AbstractResponse.throttleTimeMs` and `shouldClientThrottle`).
 //!
-//! A client that went over a quota is answered at once, and told for how long to send nothing more to that broker. Old
-//! versions of responses tell it too, but there the broker has waited itself.
+//! A client that exceeds a quota gets an immediate response with a time during which it must send nothing
+//! more to that broker. Old response versions also have a throttle time, but there the broker has already
+//! delayed the response.
 
 use wire::drive::Nanos;
 use wire::frame::ResponseHeader;
@@ -9,7 +10,7 @@ use wire::messages::api_versions_response::ApiVersionsResponse;
 use wire::messages::produce_response::ProduceResponse;
 use wire::{ApiKey, Message, Reader, Rope};
 
-/// The version from which on the client waits; absent if it does not wait for an API's sake.
+/// Returns the first version of an API in which the client throttles; `None` if it never does.
 fn waits_since(key: ApiKey) -> Option<i16> {
     Some(match key {
         ApiKey::AlterPartitionReassignments
@@ -46,12 +47,12 @@ fn waits_since(key: ApiKey) -> Option<i16> {
     })
 }
 
-/// The time to wait that a response tells, if its client heeds it. What cannot be read tells none: who reads the
-/// response finds that out.
+/// Returns the throttle time of a response if the client must honor it. A malformed response yields `None`;
+/// the error surfaces when the response is decoded.
 #[inline]
 pub(super) fn throttle_time(frame: &Rope, key: ApiKey, version: i16) -> Option<Nanos> {
     match (key, frame.head()) {
-        // The time follows the correlation id, or the number of tagged fields if there is one.
+        // The throttle time follows the correlation id and, if present, the number of tagged fields.
         (ApiKey::Fetch, [_, _, _, _, 0, 0, 0, 0, 0, ..]) => None,
         (ApiKey::Produce, _) if ends_without_throttle(frame) => None,
         _ => decoded_throttle_time(frame, key, version),
@@ -68,7 +69,7 @@ fn decoded_throttle_time(frame: &Rope, key: ApiKey, version: i16) -> Option<Nano
     let ms = match key {
         ApiKey::Produce => ProduceResponse::decode(&mut reader, version).ok()?.throttle_time_ms,
         ApiKey::ApiVersions => ApiVersionsResponse::decode(&mut reader, version).ok()?.throttle_time_ms,
-        // After the error code. All others begin with it.
+        // Here the throttle time follows the error code; all other responses start with it.
         ApiKey::OffsetDelete => {
             reader.skip(2).ok()?;
             reader.i32().ok()?
@@ -79,8 +80,8 @@ fn decoded_throttle_time(frame: &Rope, key: ApiKey, version: i16) -> Option<Nano
     (ms > 0).then(|| Nanos::from_millis(ms))
 }
 
-/// A Produce response has the time to wait behind everything but tagged fields. Nearly all tell none and have no tagged
-/// field, which shows without reading them through.
+/// Fast path for Produce, whose throttle time is followed only by the tagged fields: five trailing zero bytes
+/// mean no throttling, without parsing the response.
 fn ends_without_throttle(frame: &Rope) -> bool {
     let mut end = [1; 5];
     if frame.len() >= end.len() {

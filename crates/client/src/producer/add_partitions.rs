@@ -1,9 +1,9 @@
-//! How partitions and groups join transactions where `transaction.version` is 0 or 1: by AddPartitionsToTxn and
-//! AddOffsetsToTxn at the coordinator, before anything is sent to them (KIP-98).
+//! Adding partitions and groups to a transaction when `transaction.version` is 0 or 1: AddPartitionsToTxn and
+//! AddOffsetsToTxn go to the coordinator before anything is sent to them (KIP-98).
 //!
-//! The epoch stays the same from transaction to transaction. The producer raises it with another InitProducerId once the
-//! transaction has ended after a batch was given up, when nobody knows which numbers its partition wants next (KIP-360),
-//! and when the cluster was raised to version 2 meanwhile.
+//! The epoch stays the same across transactions. The producer bumps it with another InitProducerId at the end
+//! of a transaction if a failed batch has left the next sequence number unknown (KIP-360), or if the cluster
+//! was upgraded to version 2 meanwhile.
 
 use alloc::borrow::Cow;
 use alloc::format;
@@ -29,64 +29,64 @@ use crate::event::TopicPartition;
 use crate::io::Outputs;
 use crate::metadata::TopicIndex;
 
-/// The latest version of AddPartitionsToTxn that is for clients.
+/// Last version of AddPartitionsToTxn that clients may use.
 const LAST_FOR_CLIENTS: i16 = 3;
-/// How soon the first partitions of a transaction are tried again while the markers of the one before are written
-/// (`ADD_PARTITIONS_RETRY_BACKOFF_MS`).
+/// Retry backoff for a transaction's first partitions while the previous transaction's markers are being
+/// written (`ADD_PARTITIONS_RETRY_BACKOFF_MS`).
 const SOON: Nanos = Nanos::from_millis(20);
 
-/// What has joined the transaction, and what is to join.
+/// Partitions and group that were added to the transaction or still have to be.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Joins {
-    /// Partitions that were written to.
+    /// Partitions that have records but were not requested yet.
     wanted: SortedSet<SlotIndex>,
-    /// Partitions that the coordinator was asked to add, and has perhaps added.
+    /// Partitions that were requested and may have been added.
     asked: Vec<SlotIndex>,
-    /// Whether any partition has joined.
+    /// True once any partition has been added.
     any: bool,
-    /// The group that has joined.
+    /// The group that has been added.
     group: Option<Arc<str>>,
 }
 
 impl Joins {
-    /// Whether the coordinator has to be asked to add partitions.
+    /// Returns true if partitions still have to be added.
     pub fn has_work(&self) -> bool {
         !self.wanted.is_empty() || !self.asked.is_empty()
     }
 }
 
 impl Producer {
-    /// Whether the transaction is of the older flow.
+    /// Returns true if the transaction uses the protocol from before version 2.
     pub(super) fn joins_by_request(&self) -> bool {
         self.transactions.as_ref().is_some_and(|transactions| transactions.joins.is_some())
     }
 
-    /// A transaction begins: nothing has joined it.
+    /// Resets the added partitions for a new transaction.
     pub(super) fn begin_joining(&mut self) {
-        let transactions = self.transactions.as_mut().expect("a transaction begins");
+        let transactions = self.transactions.as_mut().expect("only a transactional producer starts a transaction");
         let by_request = transactions.joins_by_request();
         transactions.joins = by_request.then(Joins::default);
         self.accumulator.set_joined(by_request.then(SortedSet::new));
     }
 
-    /// A record goes to a partition in the transaction.
+    /// Records that the transaction writes to a partition.
     pub(super) fn record_joins(&mut self, topic: TopicIndex, partition: i32) {
         let Some(transactions) = &mut self.transactions else { return };
         let Some(joins) = &mut transactions.joins else { return transactions.written() };
-        let at = self.accumulator.find(topic, partition).expect("a record was appended to it");
+        let at = self.accumulator.find(topic, partition).expect("a partition has a slot once a record was appended to it");
         if self.accumulator.must_join(at) && !joins.asked.contains(&at) {
             joins.wanted.insert(at);
         }
     }
 
-    /// Asks the coordinator to add the partitions that wait for it. Whether other requests have to wait for them.
+    /// Sends AddPartitionsToTxn for pending partitions. Returns true if other requests must wait for it.
     pub(super) fn drive_joins(&mut self, now: Instant, out: &mut Outputs) -> bool {
         let Some(transactions) = &mut self.transactions else { return false };
         let state = transactions.state;
         let Some(joins) = &mut transactions.joins else { return false };
         match state {
             TransactionState::InTransaction | TransactionState::Committing => {}
-            // What the coordinator was not asked for is not sent either.
+            // Partitions that were not requested yet are dropped, as are their records.
             TransactionState::Aborting => joins.wanted.clear(),
             _ => return false,
         }
@@ -132,12 +132,12 @@ impl Producer {
         self.send_call(now, node, version, &request, TransactionCall::AddPartitions, out);
     }
 
-    /// AddPartitionsToTxn was answered, with these errors.
+    /// Handles the per-partition errors of an AddPartitionsToTxn response.
     pub(super) fn partitions_answered(&mut self, now: Instant, errors: Vec<ErrorCode>, out: &mut Outputs) {
         const CALL: TransactionCall = TransactionCall::AddPartitions;
         let Some(transactions) = &mut self.transactions else { return };
         let Some(joins) = &mut transactions.joins else { return };
-        // What went wrong itself comes before what was not tried for its sake.
+        // Prefer the actual error to OPERATION_NOT_ATTEMPTED, which only results from it.
         let first = errors.iter().find(|code| **code != ErrorCode::OPERATION_NOT_ATTEMPTED);
         match first.or(errors.first()).copied().unwrap_or(ErrorCode::NONE) {
             ErrorCode::NONE => {
@@ -180,7 +180,7 @@ impl Producer {
         }
     }
 
-    /// Sends the offsets, once their group has joined if it has to.
+    /// Sends the offsets, first adding their group to the transaction if necessary.
     pub(super) fn drive_offsets(
         &mut self,
         now: Instant,
@@ -208,7 +208,7 @@ impl Producer {
         self.send_call(now, node, version, &request, TransactionCall::AddOffsets, out);
     }
 
-    /// AddOffsetsToTxn was answered.
+    /// Handles an AddOffsetsToTxn response.
     pub(super) fn group_answered(&mut self, now: Instant, error: ErrorCode, out: &mut Outputs) {
         match error {
             ErrorCode::NONE => {

@@ -13,9 +13,10 @@ use wire::{Codecs, Compression, Rope};
 use super::NewRecord;
 use crate::event::Made;
 
-/// With what an idempotent producer stamps a batch when it is first sent (KIP-98).
+/// Producer id, epoch and sequence number that an idempotent producer assigns to a batch when it is first
+/// sent (KIP-98).
 ///
-/// It is kept over retries: another one would make a duplicate of a batch that was appended.
+/// The stamp is kept across retries; a different one would duplicate a batch that was already appended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Stamp {
     /// The producer id, -1 without idempotence.
@@ -27,20 +28,19 @@ pub struct Stamp {
 }
 
 impl Stamp {
-    /// That of a producer without idempotence.
+    /// Stamp of a non-idempotent producer.
     pub const NONE: Stamp = Stamp { producer_id: -1, producer_epoch: -1, base_sequence: -1 };
 }
 
-/// How the records of a producer are compressed.
+/// Encoding options of a producer's batches.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Codec {
     pub compression: Compression,
     pub level: Option<i32>,
-    /// Its batches belong to transactions.
     pub transactional: bool,
 }
 
-/// How well the records of a topic compress, in per mille (`CompressionRatioEstimator.java`).
+/// Estimated compression ratio of a topic, in thousandths (`CompressionRatioEstimator.java`).
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Ratio(u64);
 
@@ -50,7 +50,7 @@ impl Ratio {
 
     pub const START: Ratio = Ratio(1000);
 
-    /// Learns from a batch: quickly when it compressed worse than expected, slowly when better.
+    /// Updates the estimate from a batch: quickly if it compressed worse than expected, slowly if better.
     pub fn observe(&mut self, compressed: usize, plain: usize) {
         let observed = (compressed as u64).saturating_mul(1000) / (plain as u64).max(1);
         if observed > self.0 {
@@ -60,17 +60,18 @@ impl Ratio {
         }
     }
 
-    /// After a batch was too large for the broker: expect no compression, or what that batch had if it was worse.
+    /// Resets the estimate after a batch was too large: to no compression, or to that batch's ratio if it was
+    /// worse.
     pub fn reset(&mut self, observed: Ratio) {
         self.0 = observed.0.max(1000);
     }
 
-    /// Of a batch that is closed.
+    /// Computes the ratio of a closed batch.
     pub fn of(compressed: usize, plain: usize) -> Ratio {
         Ratio((compressed as u64).saturating_mul(1000) / (plain as u64).max(1))
     }
 
-    /// What plain bytes are expected to become, with 5 % to spare.
+    /// Estimates the compressed size of `plain` bytes, with a margin of 5 %.
     pub fn estimate(self, plain: usize) -> usize {
         (plain as u64 * self.0 / 1000 * 105 / 100) as usize
     }
@@ -78,45 +79,46 @@ impl Ratio {
 
 #[derive(Clone, Debug)]
 enum Body {
-    /// Takes records.
+    /// Accepts more records.
     Open { builder: BatchBuilder, made: Vec<Made> },
-    /// As it is sent, with the stamp that is in `records`.
+    /// Encoded for sending; `stamp` is the one written into `records`.
     Closed { records: Rope, made: Arc<[Made]>, stamp: Stamp },
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct ProducerBatch {
-    /// Unique in its producer, in order of creation.
+    /// Unique within the producer, ascending in creation order.
     pub id: u64,
     pub created: Instant,
-    /// When it was last drained or enqueued again; backoff counts from here.
+    /// Time of the last drain or requeue; the backoff counts from here.
     pub last_attempt: Instant,
-    /// How often it was sent and refused or lost.
+    /// Number of attempts that were rejected or lost.
     pub attempts: u32,
-    /// Until when it waits before the next attempt.
+    /// Earliest time of the next attempt.
     pub retry_at: Instant,
     /// The leader epoch known when it was last sent, -1 if never.
     pub leader_epoch: i32,
-    /// Some attempt may have left it in a log.
+    /// True if some attempt may have appended the batch to a log.
     pub maybe_appended: bool,
-    /// Whether this is one of several parts of a batch that may be in a log. A leader recognises only that whole batch.
+    /// True for one of several parts of a split batch that may be in a log. A leader recognizes only the
+    /// original batch as a duplicate.
     pub whole_maybe_appended: bool,
-    /// What it takes from `buffer.memory`.
+    /// Bytes charged to `buffer.memory`.
     pub memory: usize,
     pub stamp: Stamp,
-    /// How many batches of its partition were numbered before it.
+    /// Number of batches of its partition that were numbered before it.
     pub ordinal: u64,
     body: Body,
-    /// It is what became of a larger one.
+    /// True if the batch resulted from a split.
     is_part: bool,
-    /// No record is added any more.
+    /// True once no more records are accepted.
     sealed: bool,
-    /// The size that it must not exceed, `batch.size` unless its one record is larger.
+    /// Maximum size: `batch.size`, unless its only record is larger.
     limit: usize,
     plain: usize,
 }
 
-/// Batches in boxes: each is moved a dozen times on its way, and is large.
+/// Batches are boxed because they are large and each is moved about a dozen times.
 pub(super) type Queue = VecDeque<Box<ProducerBatch>>;
 
 impl ProducerBatch {
@@ -145,7 +147,7 @@ impl ProducerBatch {
         })
     }
 
-    /// Appends a record if there is room; else the batch is sealed. The bytes that it added.
+    /// Appends a record and returns the bytes added, or seals the batch if there is no room.
     pub fn try_append(&mut self, codec: Codec, ratio: Ratio, record: &NewRecord<'_>) -> Option<usize> {
         let limit = self.limit;
         let Body::Open { builder, made } = &mut self.body else { return None };
@@ -165,8 +167,8 @@ impl ProducerBatch {
         Some(estimated(builder, codec, ratio).saturating_sub(if made.len() == 1 { 0 } else { before }))
     }
 
-    /// Appends a record of at most `most` bytes and without headers, if the batch is not compressed and has room for more
-    /// than that. The bytes that it added.
+    /// Fast path: appends a record of at most `max_size` bytes without headers, if the batch is uncompressed
+    /// and has room for more than that. Returns the bytes added.
     #[inline(always)]
     pub fn append_with_room(&mut self, codec: Codec, record: &NewRecord<'_>, most: usize) -> Option<usize> {
         let Body::Open { builder, made } = &mut self.body else { return None };
@@ -179,7 +181,7 @@ impl ProducerBatch {
         Some(builder.len() - before)
     }
 
-    /// Whether it takes no further record.
+    /// Returns true if the batch accepts no more records.
     pub fn is_full(&self, codec: Codec, ratio: Ratio) -> bool {
         match &self.body {
             Body::Closed { .. } => true,
@@ -189,7 +191,7 @@ impl ProducerBatch {
         }
     }
 
-    /// Its size on the wire, estimated while it is open.
+    /// Returns the size on the wire, estimated while the batch is open.
     pub fn size(&self, codec: Codec, ratio: Ratio) -> usize {
         match &self.body {
             Body::Open { builder, .. } => estimated(builder, codec, ratio),
@@ -197,7 +199,7 @@ impl ProducerBatch {
         }
     }
 
-    /// The number of records.
+    /// Returns the number of records.
     pub fn count(&self) -> usize {
         match &self.body {
             Body::Open { made, .. } => made.len(),
@@ -205,22 +207,23 @@ impl ProducerBatch {
         }
     }
 
-    /// Whether it has a sequence number, and with it a place among the batches of its partition.
+    /// Returns true if the batch has a sequence number, which fixes its order within the partition.
     pub fn has_sequence(&self) -> bool {
         self.stamp != Stamp::NONE
     }
 
-    /// The sequence number of its last record.
+    /// Returns the sequence number of the last record.
     pub fn last_sequence(&self) -> i32 {
         increment_sequence(self.stamp.base_sequence, self.count() as i32 - 1)
     }
 
-    /// Whether it got another stamp since it was sent: what is answered to it now concerns the one before.
+    /// Returns true if the stamp has changed since the batch was sent, so that a response refers to the old
+    /// stamp.
     pub fn was_renumbered(&self) -> bool {
         matches!(&self.body, Body::Closed { stamp, .. } if *stamp != self.stamp)
     }
 
-    /// The record bytes, made on the first call, and stamped anew when the stamp has changed since.
+    /// Returns the encoded batch. Encodes it on the first call, and restamps it if the stamp has changed.
     pub fn close(&mut self, codec: Codec, codecs: &dyn Codecs) -> Result<Rope, BatchError> {
         if let Body::Open { builder, made } = &mut self.body {
             let builder = builder.take();
@@ -238,7 +241,7 @@ impl ProducerBatch {
             let records = Rope::from(builder.finish(codecs, &options)?);
             self.body = Body::Closed { records, made, stamp: self.stamp };
         }
-        let Body::Closed { records, stamp, .. } = &mut self.body else { unreachable!("just closed") };
+        let Body::Closed { records, stamp, .. } = &mut self.body else { unreachable!("the batch was closed above") };
         if *stamp != self.stamp {
             let Stamp { producer_id, producer_epoch, base_sequence } = self.stamp;
             *records = restamp_producer(records, producer_id, producer_epoch, base_sequence, codecs)?;
@@ -247,7 +250,7 @@ impl ProducerBatch {
         Ok(records.clone())
     }
 
-    /// The bytes before and after compression, once closed.
+    /// Returns the sizes before and after compression, once the batch is closed.
     pub fn plain_and_compressed(&self) -> (usize, usize) {
         match &self.body {
             Body::Closed { records, .. } => (self.plain, records.len()),
@@ -255,7 +258,6 @@ impl ProducerBatch {
         }
     }
 
-    /// The messages.
     pub fn made(&self) -> Arc<[Made]> {
         match &self.body {
             Body::Open { made, .. } => made.as_slice().into(),
@@ -263,9 +265,9 @@ impl ProducerBatch {
         }
     }
 
-    /// The records again as batches of at most `batch_size`, as if never tried, with ids from `next_id` on. Together
-    /// they have the sequence numbers that it has. What was split before is halved: the broker takes less than
-    /// `batch_size`.
+    /// Splits the batch into new, untried batches of at most `batch_size`, with ids from `next_id`. The parts
+    /// cover the same sequence numbers. A batch that is itself a part is halved, since the broker's limit is
+    /// evidently below `batch_size`.
     pub fn split(
         &self,
         next_id: &mut u64,
@@ -274,7 +276,7 @@ impl ProducerBatch {
         codecs: &dyn Codecs,
     ) -> Result<Queue, BatchError> {
         let Body::Closed { records, made, .. } = &self.body else {
-            unreachable!("only what was sent is split")
+            unreachable!("only a batch that was sent, and so is closed, is split")
         };
         let batch_size = if self.is_part { records.len() / 2 } else { batch_size };
         let records = Batch::parse(records)?.records(codecs, self.plain)?;
@@ -291,7 +293,7 @@ impl ProducerBatch {
                 headers: &headers,
                 made,
             };
-            // Whatever the compression, the parts must be small enough without it.
+            // The parts must be small enough even without compression.
             let fits = parts.back_mut().and_then(|part| part.try_append(codec, Ratio::START, &new));
             if fits.is_none() {
                 let limit = batch_size.max(new.size_upper_bound());
@@ -305,7 +307,7 @@ impl ProducerBatch {
         }
         let whole_maybe_appended = self.whole_maybe_appended || self.maybe_appended && parts.len() > 1;
         for part in &mut parts {
-            // Its numbers are given: a part that took another record would have one too many.
+            // The part's sequence numbers are fixed, so it must not accept another record.
             part.sealed = true;
             part.whole_maybe_appended = whole_maybe_appended;
         }
@@ -354,7 +356,7 @@ mod tests {
             batch.close(codec, &codecs::StdCodecs).unwrap();
             batch.split(&mut next_id, 2000, codec, &codecs::StdCodecs).unwrap()
         };
-        // The broker takes less than batch.size: the first attempt changes nothing.
+        // The broker's limit is below batch.size, so the first split changes nothing.
         let mut parts = split(&mut batch);
         assert_eq!(parts.iter().map(|part| part.count()).collect::<Vec<_>>(), [8]);
         parts = split(&mut parts[0]);

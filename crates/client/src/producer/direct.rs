@@ -1,4 +1,5 @@
-//! Produce requests and answers in the form that nearly all have, without a message in between ([`wire::direct`]).
+//! Fast path for Produce requests and responses of the common form, which skips the generic message types
+//! (`wire::fast_path`).
 
 use alloc::vec::Vec;
 
@@ -14,7 +15,7 @@ use crate::io::Outputs;
 use crate::net::{Done, Outcome};
 
 impl Producer {
-    /// The topic of all these batches, if a request for them has the usual form.
+    /// Returns the only topic of these batches if their request qualifies for the fast path.
     pub(super) fn usual_topic(&self, drained: &[Drained], version: i16) -> Option<Uuid> {
         let topic = self.accumulator.slot(drained.first()?.slot).topic;
         let is_usual = version == produce::VERSION
@@ -24,7 +25,7 @@ impl Producer {
         is_usual.then(|| self.net.metadata.topic(topic).id)
     }
 
-    /// What makes the request a frame.
+    /// Returns the function that encodes the request as a frame.
     pub(super) fn usual_request(
         &self,
         topic_id: Uuid,
@@ -37,11 +38,11 @@ impl Producer {
             for Drained { partition: index, records, .. } in drained {
                 request.parts.push(produce::Part { index, records });
             }
-            produce::request(correlation, client_id, &mut request).expect("it was looked at")
+            produce::request(correlation, client_id, &mut request).expect("the request was checked to qualify for the fast path")
         }
     }
 
-    /// Takes an answer that has the usual form; gives the call back if it has not.
+    /// Handles a response on the fast path. Returns `call` if the response needs the general path.
     pub(super) fn answered_as_usual(
         &mut self,
         now: Instant,
@@ -54,7 +55,7 @@ impl Producer {
             Outcome::Answered(frame) if done.version == produce::VERSION => frame.pieces().first(),
             _ => None,
         };
-        // The header: a correlation id, which the connection has checked, and no tagged field.
+        // Header: the correlation id, already checked by the connection, and no tagged fields.
         let body = frame.and_then(|frame| frame.get(4..)?.strip_prefix(&[0]));
         let Some(response) = body.and_then(produce::Response::read) else { return Some(call) };
         let Some(topic) = self.net.metadata.topic_with_id(response.topic_id) else { return Some(call) };

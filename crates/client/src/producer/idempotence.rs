@@ -1,21 +1,25 @@
-//! What makes a producer idempotent (KIP-98, KIP-360): its id and epoch, and what answers mean for sequence numbers.
-//! The part of `TransactionManager.java` that needs no transactions.
+//! Idempotence (KIP-98, KIP-360): the producer's id and epoch, and the effect of responses on sequence
+//! numbers. This is the non-transactional part of `TransactionManager.java`.
 //!
-//! Nothing is sent before some broker has given the producer an id. From then on every batch is numbered, and a leader
-//! appends each number once and in order. Where the numbers of a partition cannot go on, because records are gone that
-//! the leader had, or because a batch was given up, the producer raises its epoch by itself and numbers what is in
-//! flight to that partition from 0; it takes another id only when its epochs are used up.
+//! Nothing is sent until a broker has assigned a producer id. Every batch is then numbered, and a leader
+//! appends each sequence number once and in order. If a partition's sequence cannot continue, because the
+//! leader has lost records or a batch has failed, the producer bumps its epoch locally and renumbers that
+//! partition's in-flight batches from 0. It requests a new id only when its epochs are exhausted.
 //!
-//! Java's producer can be led to send a batch twice under two numbers; this one is stricter where that costs little:
+//! Java's producer can end up sending a batch twice with different sequence numbers. This one is stricter
+//! where that is cheap:
 //!
-//! - The first batch to a partition under an epoch goes alone. A leader without a state of the producer takes any number:
-//!   if it refuses the first batch and takes the second, the first cannot follow.
-//! - From the oldest batch without an answer on, no more are sent than a leader remembers, whatever the leader.
-//! - So OUT_OF_ORDER_SEQUENCE_NUMBER for the oldest batch is taken to mean that neither it nor what follows is in the
-//!   log. That is wrong if the leader was restarted and remembers only the last batch; Java's producer then writes
-//!   duplicates, and so does this one (anomaly A52).
-//! - The parts of a split batch that may be in the log fail when they are out of order. They are never numbered anew.
-//! - A batch that was given up is never skipped at once, but when the batches behind it have told what the leader wants.
+//! - The first batch to a partition in an epoch is sent alone. A leader without state for the producer
+//!   accepts any sequence number: if it rejects the first batch and accepts the second, the first cannot
+//!   follow.
+//! - Counting from the oldest unacknowledged batch, no more batches are sent than a leader retains, even
+//!   across leaders.
+//! - OUT_OF_ORDER_SEQUENCE_NUMBER for the oldest batch is therefore taken to mean that neither it nor later
+//!   batches are in the log. That is wrong if the leader was restarted and retains only the last batch;
+//!   Java's producer then writes duplicates, and so does this one (anomaly A52).
+//! - Parts of a split batch that may be in the log fail if they are out of order. They are never renumbered.
+//! - A failed batch is not skipped immediately, but only once the responses to later batches show which
+//!   sequence number the leader expects.
 
 use wire::ApiKey;
 use wire::drive::Instant;
@@ -34,19 +38,18 @@ use crate::event::ClientEvent;
 use crate::io::Outputs;
 use crate::net::{Done, Outcome, SendOptions};
 
-/// A producer's id, and what is to be done about it.
+/// The producer's id and epoch, and pending changes to them.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Idempotence {
-    /// Whether the producer is idempotent at all.
     enabled: bool,
     identity: Option<Identity>,
-    /// InitProducerId is in flight.
+    /// True while InitProducerId is in flight.
     asked: bool,
-    /// When to ask again after it failed.
+    /// Time at which a failed InitProducerId is retried.
     retry_at: Option<Instant>,
-    /// The partitions whose numbers begin anew, in another epoch.
+    /// Partitions whose sequence numbers must restart in a new epoch.
     renumber: SortedSet<SlotIndex>,
-    /// Why nothing can be sent any more.
+    /// Fatal error, after which nothing can be sent.
     fatal: Option<ClientError>,
 }
 
@@ -55,37 +58,36 @@ impl Idempotence {
         Idempotence { enabled, ..Idempotence::default() }
     }
 
-    /// The id and epoch, if there are any.
     pub fn identity(&self) -> Option<Identity> {
         self.identity
     }
 
-    /// Nothing can be sent any more.
+    /// Records a fatal error.
     pub fn fail(&mut self, error: ClientError) {
         self.fatal.get_or_insert(error);
     }
 
-    /// When to ask for an id again.
+    /// Returns the time at which InitProducerId is retried.
     pub fn deadline(&self) -> Option<Instant> {
         self.retry_at
     }
 
-    /// What `send` throws, if the producer has failed for good.
+    /// Returns the error that `send` throws after a fatal error.
     pub fn error(&self) -> Option<ClientError> {
         let fatal = self.fatal.clone()?;
         let text = "Cannot execute transactional method because we are in an error state";
         Some(ClientError::kafka(text).caused_by(fatal))
     }
 
-    /// Whether there is an [`error`](Idempotence::error).
+    /// Returns true if there is an [`error`](Idempotence::error).
     pub fn has_failed(&self) -> bool {
         self.fatal.is_some()
     }
 }
 
 impl Producer {
-    /// Does what the answers and expiries since the last call ask for, and gets an id if there is none. Whether
-    /// anything can be sent at all.
+    /// Bumps the epoch if responses or expiries since the last call require it, and requests an id if there
+    /// is none. Returns false after a fatal error.
     #[inline]
     pub(super) fn settle_identity(&mut self, now: Instant, out: &mut Outputs) -> bool {
         let Idempotence { enabled, fatal, identity, renumber, .. } = &self.idempotence;
@@ -121,7 +123,7 @@ impl Producer {
         self.idempotence.fatal.is_none() || self.settle_identity(now, out)
     }
 
-    /// Whether [`Producer::settle_identity`] has something to do besides waiting.
+    /// Returns true if [`Producer::update_identity`] has work to do other than waiting.
     pub(super) fn must_settle(&self) -> bool {
         let idempotence = &self.idempotence;
         idempotence.enabled
@@ -130,8 +132,8 @@ impl Producer {
                 || idempotence.identity.is_some() && !idempotence.renumber.is_empty())
     }
 
-    /// Numbers under another id or epoch from now on: at once where numbers begin anew, elsewhere once nothing is in
-    /// flight any more. None: another id is to come.
+    /// Switches to a new id or epoch: immediately for partitions that must be renumbered, and for the others
+    /// once nothing is in flight. `None` means that a new id is needed.
     pub(super) fn take_identity(&mut self, identity: Option<Identity>, out: &mut Outputs) {
         self.idempotence.identity = identity;
         self.accumulator.set_identity(identity);
@@ -163,7 +165,7 @@ impl Producer {
         self.net.send(now, node, &request, SendOptions::at(version), SenderCall::InitProducerId, out);
     }
 
-    /// InitProducerId was answered, or not.
+    /// Handles the completion of InitProducerId.
     #[cold]
     #[inline(never)]
     pub(super) fn identity_done(&mut self, now: Instant, done: &Done<SenderCall>, out: &mut Outputs) {
@@ -203,9 +205,9 @@ impl Producer {
         out.event(|| ClientEvent::RequestFailed { api: ApiKey::InitProducerId.name(), error: error.name() });
     }
 
-    // --- what answers mean
+    // --- interpreting errors
 
-    /// Whether an error is one that goes away when the batch is sent again, under another number if need be.
+    /// Returns true if the batch can be retried after this error, renumbered if necessary.
     pub(super) fn may_go_away(
         &mut self,
         slot: SlotIndex,
@@ -217,30 +219,31 @@ impl Producer {
         }
         let gap = match answer.error {
             ErrorCode::UNKNOWN_PRODUCER_ID => !batch.was_renumbered() && answer.log_start_offset >= 0,
-            // 1. A leader appends a batch, and the response is lost. 2. max.message.bytes is lowered. 3. The retry is
-            // refused for its size, which a leader checks before it looks for duplicates, and is split. 4. No part has
-            // the sequence range that the leader remembers. Under a new epoch it would append them all again.
+            // Without this case: (1) a leader appends a batch and the response is lost; (2) max.message.bytes
+            // is lowered; (3) the retry is rejected for its size, which the leader checks before duplicates,
+            // and is split; (4) no part has the sequence range that the leader retains, so under a new epoch
+            // it would append them all again.
             ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER
                 if batch.whole_maybe_appended && self.accumulator.is_oldest(slot, batch) =>
             {
                 return false;
             }
-            // What came before it is gone from the leader's log, or was given up and never got there.
+            // The preceding batch is gone from the leader's log, or failed and never reached it.
             ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER => {
                 !batch.was_renumbered() && self.accumulator.is_oldest(slot, batch)
             }
-            // The number that was refused is not the one that it has now.
+            // The rejected stamp is not the batch's current one.
             ErrorCode::INVALID_PRODUCER_EPOCH if batch.was_renumbered() => false,
             error => return error.retriable(),
         };
         if gap {
             self.begins_anew(slot);
         }
-        // In a transaction nothing is numbered anew: it is aborted.
+        // Batches are not renumbered in a transaction; it is aborted instead.
         !gap || self.transactions.is_none()
     }
 
-    /// The numbers of a partition cannot go on.
+    /// Records that a partition's sequence numbers cannot continue.
     fn begins_anew(&mut self, slot: SlotIndex) {
         match &mut self.transactions {
             None => drop(self.idempotence.renumber.insert(slot)),
@@ -248,7 +251,7 @@ impl Producer {
         }
     }
 
-    /// A batch fails with an error that a broker gave: some leave nothing to go on with.
+    /// Records that a broker's error has failed a batch; some errors are fatal for the producer.
     pub(super) fn note_failure(&mut self, batch: &ProducerBatch, error: &ClientError) {
         if let Some(transactions) = &mut self.transactions {
             transactions.record_failed(error);

@@ -1,16 +1,17 @@
 //! Kafka's producer (`KafkaProducer.java`, `Sender.java`).
 //!
-//! Records are gathered into batches by partition, sent to the partitions' leaders with several requests in flight
-//! for each, tried again with backoff until `delivery.timeout.ms`, and split when a broker finds them too large.
-//! An owner calls [`Producer::handle`] with every input, hands over what it has with [`Producer::send`], and then
-//! calls [`Producer::drive`]. Every record gets exactly one outcome, as an event.
+//! Records are batched by partition and sent to the leaders with several requests in flight each. Batches are
+//! retried with backoff until `delivery.timeout.ms`, and split if a broker finds them too large. The owner
+//! calls [`Producer::handle`] with every input, submits records with [`Producer::send`], and then calls
+//! [`Producer::drive`]. Every record gets exactly one outcome, as an event.
 //!
-//! Unless its settings rule it out, a producer is idempotent: every batch gets into the log once, and those of a partition
-//! in their order, over all retries. See `idempotence`. With a `transactional.id` it sends in transactions: `transaction`.
+//! Unless its configuration prevents it, a producer is idempotent: across all retries, each batch is appended
+//! once and in partition order (see `idempotence`). With a `transactional.id` it sends in transactions (see
+//! `transaction`).
 //!
-//! An outcome is *failed* only if no attempt can have left the records in a log: every attempt was refused before
-//! the append, or there was none. A lost connection, a time-out, or an error that a leader gives after its append
-//! make it *indefinite*.
+//! An outcome is *failed* only if no attempt can have appended the records: every attempt was rejected before
+//! the append, or there was none. A lost connection, a timeout, or an error that a leader returns after
+//! appending makes it *indefinite*.
 
 mod accumulator;
 mod add_partitions;
@@ -54,55 +55,51 @@ use transaction::{TransactionCall, Transactions};
 /// A record to send.
 #[derive(Clone, Copy, Debug)]
 pub struct NewRecord<'a> {
-    /// The partition, if it is not left to the partitioner.
+    /// `None` leaves the choice to the partitioner.
     pub partition: Option<i32>,
-    /// Milliseconds of the wall clock.
+    /// Wall-clock time in milliseconds.
     pub timestamp: i64,
-    /// The key, if there is one.
     pub key: Option<&'a [u8]>,
-    /// The value; null makes a tombstone.
+    /// `None` makes a tombstone.
     pub value: Option<&'a [u8]>,
-    /// Headers, in order.
     pub headers: &'a [(&'a str, Option<&'a [u8]>)],
-    /// What the caller knows it by.
+    /// Identifies the record in events and results.
     pub made: Made,
 }
 
 impl NewRecord<'_> {
-    /// The most bytes that a batch of it alone takes.
+    /// Returns an upper bound on the size of a batch with only this record.
     fn size_upper_bound(&self) -> usize {
         BatchBuilder::size_upper_bound(self.key, self.value, self.headers)
     }
 }
 
-/// Why a record was not taken.
+/// Reason why a record was not accepted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SendError {
-    /// As Java's `send` would block: hand the same record over again after the next input.
-    #[error("the producer waits for metadata or memory")]
+    /// Java's `send` would block: submit the same record again after the next input.
+    #[error("the producer is waiting for metadata or memory")]
     Blocked,
-    /// The record has failed, and its outcome was told.
+    /// The record has failed, and its outcome was already emitted.
     #[error(transparent)]
     Refused(ClientError),
 }
 
-/// What became of records, for owners that want to know more than the events tell.
+/// Outcome of records, for owners that need more detail than the events provide.
 #[derive(Clone, Debug)]
 pub struct SendResult {
-    /// The topic.
     pub topic: Arc<str>,
     /// The partition, if one was chosen.
     pub partition: Option<i32>,
-    /// The records.
     pub records: Arc<[Made]>,
-    /// The offset of the first, or why they failed.
+    /// Offset of the first record, or the error.
     pub result: Result<i64, (ClientError, Fate)>,
 }
 
-/// A Produce request that is in flight: its batches.
+/// Batches of a Produce request in flight.
 type ProduceCall = SmallVec<[(SlotIndex, u64); 2]>;
 
-/// A request that is in flight.
+/// Context of a request in flight.
 #[derive(Clone, Debug)]
 enum SenderCall {
     Produce(ProduceCall),
@@ -110,7 +107,6 @@ enum SenderCall {
     Transaction(TransactionCall),
 }
 
-/// A producer.
 #[derive(Clone)]
 pub struct Producer {
     config: ProducerConfig,
@@ -118,7 +114,7 @@ pub struct Producer {
     accumulator: Accumulator,
     idempotence: Idempotence,
     transactions: Option<Transactions>,
-    /// The partitioner's and the retries' own stream.
+    /// Separate random stream for the partitioner and retries.
     rng: Rng,
     blocked_since: Option<Instant>,
     closing: bool,
@@ -127,7 +123,7 @@ pub struct Producer {
 }
 
 impl Producer {
-    /// A producer that knows its bootstrap servers.
+    /// Creates a producer that starts from the given bootstrap servers.
     pub fn new(config: ProducerConfig, client_id: &str, bootstrap: Vec<Endpoint>, mut rng: Rng) -> Producer {
         let own = fork(&mut rng);
         let net = NetworkClient::new(
@@ -154,32 +150,31 @@ impl Producer {
         }
     }
 
-    /// From now on, outcomes are kept for [`Producer::take_results`].
+    /// Starts recording outcomes for [`Producer::take_results`].
     pub fn keep_results(&mut self) {
         self.results.get_or_insert_default();
     }
 
-    /// The outcomes since the last call, in order.
+    /// Returns the outcomes since the last call, in order.
     pub fn take_results(&mut self) -> Vec<SendResult> {
         self.results.as_mut().map(core::mem::take).unwrap_or_default()
     }
 
-    /// The settings.
     pub fn config(&self) -> &ProducerConfig {
         &self.config
     }
 
-    /// A topic to send to; its metadata is asked for from now on.
+    /// Returns the index of a topic and includes it in all future metadata requests.
     pub fn topic(&mut self, name: &str) -> TopicIndex {
         self.net.metadata.add_topic(name)
     }
 
-    /// Takes an input and what ended by it.
+    /// Handles an input and the requests that it completes.
     pub fn handle(&mut self, now: Now, input: &Input, codecs: &dyn Codecs, out: &mut Outputs) {
         self.take(now, input.clone(), codecs, out);
     }
 
-    /// The same for an input that nobody else needs.
+    /// Like [`Producer::handle`], but consumes the input.
     pub fn take(&mut self, now: Now, input: Input, codecs: &dyn Codecs, out: &mut Outputs) {
         self.net.take(now.mono, input, out);
         while let Some(done) = self.net.next_done() {
@@ -187,13 +182,13 @@ impl Producer {
         }
     }
 
-    /// Sends what is due. To be called after every input, once its records were handed over.
+    /// Sends the batches that are ready. Call this after every input, once the new records are submitted.
     pub fn drive(&mut self, now: Now, codecs: &dyn Codecs, out: &mut Outputs) {
         self.run_sender(now.mono, codecs, out);
         self.accumulator.check_invariants();
     }
 
-    /// When the producer wants [`Input::Timer`].
+    /// Returns the time at which the producer needs [`Input::Timer`].
     #[inline]
     pub fn next_deadline(&self) -> Option<Instant> {
         let blocked = self.blocked_since.map(|since| since + self.config.max_block);
@@ -207,34 +202,34 @@ impl Producer {
         ])
     }
 
-    /// The batches that have no outcome yet.
+    /// Returns the number of batches without an outcome.
     pub fn incomplete(&self) -> usize {
         self.accumulator.incomplete()
     }
 
-    /// Stops lingering until everything handed over has an outcome; see [`Producer::incomplete`].
+    /// Disables lingering until all submitted records have an outcome; see [`Producer::incomplete`].
     pub fn flush(&mut self) {
         self.accumulator.set_hurry(true);
     }
 
-    /// Lingers again.
+    /// Re-enables lingering after a flush.
     pub fn flushed(&mut self) {
         self.accumulator.set_hurry(self.closing);
     }
 
-    /// Takes no further record, and sends what there is: done when [`Producer::incomplete`] is 0.
+    /// Stops accepting records and sends the remaining ones. Done when [`Producer::incomplete`] is 0.
     pub fn begin_close(&mut self) {
         self.closing = true;
         self.blocked_since = None;
         self.accumulator.set_hurry(true);
     }
 
-    /// Closes the connections. Nothing comes of this producer any more.
+    /// Closes the connections. The producer emits nothing afterwards.
     pub fn finish_close(&mut self, out: &mut Outputs) {
         self.net.close(out);
     }
 
-    /// Hands a record over.
+    /// Submits a record and returns its partition.
     #[inline(always)]
     pub fn send(
         &mut self,
@@ -249,7 +244,8 @@ impl Producer {
         }
     }
 
-    /// Most records are far from every limit and join a batch that is open. `None`: this one is not, and nothing was done.
+    /// Fast path for a record that is far from all limits and fits into an open batch. Returns `None`, having
+    /// done nothing, for any other.
     #[inline(always)]
     fn send_as_usual(&mut self, topic: TopicIndex, record: &NewRecord<'_>) -> Option<i32> {
         let len = |bytes: Option<&[u8]>| bytes.map_or(0, <[u8]>::len);
@@ -312,26 +308,27 @@ impl Producer {
                 Ok(partition)
             }
             Err(exhausted) => {
-                // While somebody waits for memory, nothing lingers.
+                // Nothing lingers while a caller is waiting for memory.
                 self.accumulator.set_hurry(true);
                 Err(self.block(now.mono, topic, record, Some(exhausted), out))
             }
         }
     }
 
-    /// A record that [`SendError::Blocked`] kept out is not handed over again, since the producer closes.
+    /// Fails a record that got [`SendError::Blocked`] and will not be resubmitted because the producer is
+    /// closing.
     pub fn abandon(&mut self, topic: TopicIndex, made: Made, out: &mut Outputs) {
         let name = self.net.metadata.topic(topic).name.clone();
         let error = ClientError::kafka("Producer closed while send in progress");
         self.failed(name, None, vec![made].into(), &error, Fate::Failed, out);
     }
 
-    /// Whether a record that was not taken because of a lack of metadata or memory may be handed over again now.
+    /// Returns true while a record is blocked waiting for metadata or memory.
     pub fn is_blocked(&self) -> bool {
         self.blocked_since.is_some()
     }
 
-    /// `send` blocks, or has blocked for too long.
+    /// Blocks `send`, or fails the record once `max.block.ms` has expired.
     #[cold]
     #[inline(never)]
     fn block(
@@ -390,7 +387,7 @@ impl Producer {
         ClientError::from_code(ErrorCode::MESSAGE_TOO_LARGE, Some(&text))
     }
 
-    /// A record fails before it is in a batch, and with it the transaction that it belongs to.
+    /// Fails a record before it is in a batch, and with it the current transaction.
     #[cold]
     #[inline(never)]
     fn record_fails(
@@ -406,7 +403,7 @@ impl Producer {
         self.refuse(topic, record, error, out)
     }
 
-    /// A record is not taken.
+    /// Rejects a record and emits its failure.
     #[cold]
     #[inline(never)]
     fn refuse(
@@ -444,7 +441,7 @@ impl Producer {
     }
 }
 
-/// How many partitions a topic has, as far as `send` may know: none while the cluster says that it is not there.
+/// Returns the partition count that `send` may rely on: 0 while the metadata has an error for the topic.
 fn partition_count(topic: &Topic) -> usize {
     if topic.error == ErrorCode::NONE { topic.partitions.len() } else { 0 }
 }

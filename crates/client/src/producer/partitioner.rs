@@ -1,15 +1,15 @@
-//! Which partition a record goes to (`Utils.murmur2`, `BuiltInPartitioner.java`, KIP-480, KIP-794).
+//! Choice of a record's partition (`Utils.murmur2`, `BuiltInPartitioner.java`, KIP-480, KIP-794).
 //!
-//! A record with a key goes where the key's hash says, whether that partition has a leader or not. Records without a
-//! key stick to one partition until about `batch.size` bytes were produced to it, and then move on: uniformly, or,
-//! when queues have grown uneven, rather to where the queue is short.
+//! A record with a key goes to the partition given by the key's hash, whether or not that has a leader.
+//! Records without a key stick to one partition for about `batch.size` bytes and then switch: uniformly at
+//! random, or, if the queues are uneven, preferring short queues.
 
 use alloc::vec::Vec;
 
 use crate::Rng;
 use crate::backoff::below;
 
-/// 32-bit murmur2 as Kafka has it, of a key's bytes.
+/// Computes Kafka's 32-bit murmur2 hash.
 pub fn murmur2(bytes: &[u8]) -> i32 {
     const SEED: u32 = 0x9747_b28c;
     const M: u32 = 0x5bd1_e995;
@@ -32,21 +32,19 @@ pub fn murmur2(bytes: &[u8]) -> i32 {
     (h ^ (h >> 15)) as i32
 }
 
-/// The partition of a key among so many, of which there is at least one.
+/// Returns the partition of a key. `partitions` must be at least 1.
 pub fn partition_for_key(key: &[u8], partitions: usize) -> i32 {
     (murmur2(key) & 0x7fff_ffff) % partitions as i32
 }
 
-/// What the partitioner needs to know of a partition when it moves on.
+/// State of a partition that the partitioner considers when it switches.
 #[derive(Clone, Copy, Debug)]
 pub struct Load {
-    /// The partition.
     pub partition: i32,
-    /// Whether it has a leader.
     pub has_leader: bool,
-    /// Batches that wait to be sent.
+    /// Number of queued batches.
     pub queue: u32,
-    /// Whether its leader's broker has not taken anything for `partitioner.availability.timeout.ms`.
+    /// True if the leader has accepted nothing for `partitioner.availability.timeout.ms`.
     pub stuck: bool,
 }
 
@@ -58,7 +56,7 @@ pub struct Sticky {
 }
 
 impl Sticky {
-    /// The partition, chosen first if there is none.
+    /// Returns the sticky partition, choosing one if there is none yet.
     pub fn current(&mut self, adaptive: bool, loads: impl Fn() -> Vec<Load>, rng: &mut Rng) -> i32 {
         match self.current {
             Some(partition) => partition,
@@ -66,20 +64,21 @@ impl Sticky {
         }
     }
 
-    /// The partition, if so many more bytes in a batch that is not full are no reason to move on.
+    /// Returns the sticky partition if adding `bytes` to a batch that is not full cannot cause a switch.
     #[inline]
     pub fn stays_for(&self, bytes: usize, batch_size: usize) -> Option<i32> {
         self.current.filter(|_| (self.produced + bytes) / 2 < batch_size)
     }
 
-    /// Counts bytes for which it [stays](Sticky::stays_for).
+    /// Counts bytes that were checked with [`Sticky::stays_for`].
     #[inline]
     pub fn count(&mut self, bytes: usize) {
         self.produced += bytes;
     }
 
-    /// Counts bytes, and moves on when there were enough: with `batch.size` if every batch of the partition is full
-    /// (else a half-filled batch would be left behind), with twice that in any case. Whether it moved.
+    /// Counts bytes and returns true if the partition was switched. It switches at `batch.size` if all of the
+    /// partition's batches are full (otherwise a half-filled batch would be left behind), and at twice that
+    /// in any case.
     pub fn produced(
         &mut self,
         bytes: usize,
@@ -106,10 +105,10 @@ impl Sticky {
     }
 }
 
-/// The next partition of keyless records: uniform over those with a leader (over all if none has one), or weighted
-/// by how much shorter than the longest their queues are.
+/// Chooses the next sticky partition: uniformly among those with a leader (among all if none has one), or
+/// weighted by how much shorter their queues are than the longest.
 fn choose(loads: &[Load], adaptive: bool, rng: &mut Rng) -> i32 {
-    assert!(!loads.is_empty(), "a topic has a partition");
+    assert!(!loads.is_empty(), "a topic has at least one partition");
     let led: Vec<Load> = loads.iter().copied().filter(|load| load.has_leader).collect();
     let open: Vec<Load> = led.iter().copied().filter(|load| !load.stuck).collect();
     let even = open.windows(2).all(|pair| pair[0].queue == pair[1].queue) && open.len() == led.len();
@@ -127,7 +126,7 @@ fn choose(loads: &[Load], adaptive: bool, rng: &mut Rng) -> i32 {
         }
         drawn -= weight;
     }
-    unreachable!("the weights add up to the bound")
+    unreachable!("the drawn number is less than the sum of the weights")
 }
 
 #[cfg(test)]
@@ -182,7 +181,7 @@ mod tests {
         let close = |count: usize, share: usize| count.abs_diff(share) < 250;
         let counts = shares(&loads(&[(true, 0), (false, 0), (true, 0)]), true);
         assert!(counts[1] == 0 && close(counts[0], 4000), "{counts:?}");
-        // KIP-794's own example: queues 0, 3, 1 have the weights 4, 1, 3.
+        // Example from KIP-794: queues 0, 3, 1 have the weights 4, 1, 3.
         let uneven = loads(&[(true, 0), (true, 3), (true, 1)]);
         let counts = shares(&uneven, true);
         assert!(close(counts[0], 4000) && close(counts[1], 1000) && close(counts[2], 3000), "{counts:?}");

@@ -1,8 +1,8 @@
-//! What a transactional producer asks its coordinators, and what their answers mean
+//! Requests of a transactional producer to its coordinators, and their responses
 //! (`TransactionManager.TxnRequestHandler`).
 //!
-//! There is one request at a time. Errors that go away are asked about again, perhaps at another coordinator; of the rest
-//! some end the transaction, and some the producer.
+//! One request is in flight at a time. Retriable errors are retried, possibly at another coordinator; other
+//! errors are either abortable or fatal.
 
 use alloc::borrow::Cow;
 use alloc::format;
@@ -35,13 +35,13 @@ use crate::net::{Done, Outcome, SendOptions};
 /// `FindCoordinatorRequest.CoordinatorType`.
 const GROUP: i8 = 0;
 pub(super) const TRANSACTION: i8 = 1;
-/// The last version that names topics and not their ids.
+/// Last version that identifies topics by name.
 const LAST_WITH_NAMES: i16 = 5;
-/// The last versions of TxnOffsetCommit and EndTxn that belong to the older flow.
+/// Last version of TxnOffsetCommit and EndTxn before transaction version 2.
 const LAST_BEFORE_VERSION_2: i16 = 4;
 
 impl Producer {
-    /// Sends what the operation under way needs next.
+    /// Sends the next request of the pending operation.
     #[inline(never)]
     pub(super) fn drive_transactions(&mut self, now: Instant, out: &mut Outputs) {
         if self.drive_joins(now, out) {
@@ -62,7 +62,7 @@ impl Producer {
         }
     }
 
-    /// The application waits no longer than `max.block.ms`.
+    /// Fails the pending operation once `max.block.ms` has expired.
     fn expire_operation(&mut self, now: Instant) {
         let Some(transactions) = &mut self.transactions else { return };
         if let Some((operation, _)) = transactions.operation.as_ref().filter(|(_, limit)| *limit <= now) {
@@ -73,7 +73,8 @@ impl Producer {
         }
     }
 
-    /// What was never sent fails as soon as its transaction can only be aborted, or is (`abortUndrainedBatches`).
+    /// Fails unsent batches as soon as their transaction is aborting or can only be aborted
+    /// (`abortUndrainedBatches`).
     pub(super) fn fail_unsent(&mut self, out: &mut Outputs) {
         let Some(error) = self.transactions.as_ref().and_then(Transactions::end_of_unsent) else { return };
         while let Some((slot, batch)) = self.accumulator.take_unsent() {
@@ -81,7 +82,7 @@ impl Producer {
         }
     }
 
-    /// Whether [`Producer::fail_unsent`] has something to do.
+    /// Returns true if [`Producer::fail_unsent`] has work to do.
     pub(super) fn must_fail_unsent(&self) -> bool {
         let ends = self.transactions.as_ref().and_then(Transactions::end_of_unsent).is_some();
         ends && self.accumulator.has_unsent()
@@ -91,20 +92,20 @@ impl Producer {
         if self.accumulator.incomplete() > 0 {
             return;
         }
-        let transactions = self.transactions.as_mut().expect("the caller has seen it");
+        let transactions = self.transactions.as_mut().expect("only a transactional producer ends a transaction");
         if transactions.started {
             return self.send_end(now, commit, out);
         }
         if transactions.bump {
             return self.send_init(now, out);
         }
-        // Nobody but this producer knows of it.
+        // The coordinator does not know of the transaction, so it ends locally.
         transactions.state = TransactionState::Ready;
         transactions.done();
         self.accumulator.set_hurry(self.closing);
     }
 
-    /// The coordinator, if a request can be sent to it now. Otherwise it is looked for, or connected to.
+    /// Returns the coordinator if it is ready for requests. Otherwise starts to look it up or connect to it.
     pub(super) fn coordinator(
         &mut self,
         now: Instant,
@@ -112,7 +113,7 @@ impl Producer {
         key: &str,
         out: &mut Outputs,
     ) -> Option<i32> {
-        let transactions = self.transactions.as_mut().expect("the caller has seen it");
+        let transactions = self.transactions.as_mut().expect("only a transactional producer looks up a coordinator");
         let known = if key_type == GROUP { &mut transactions.of_group } else { &mut transactions.of_id };
         if let Some(node) = known.node {
             if self.net.ready(now, node, out).is_ok() {
@@ -148,7 +149,7 @@ impl Producer {
         call: TransactionCall,
         out: &mut Outputs,
     ) {
-        self.transactions.as_mut().expect("the caller has seen it").asked = true;
+        self.transactions.as_mut().expect("only a transactional producer sends transaction requests").asked = true;
         self.net.send(now, node, request, SendOptions::at(version), SenderCall::Transaction(call), out);
     }
 
@@ -159,9 +160,10 @@ impl Producer {
             let text = "The node does not support INIT_PRODUCER_ID";
             return self.fail_transactions(ClientError::unsupported_version(text));
         };
-        let transactions = self.transactions.as_ref().expect("the caller has seen it");
+        let transactions = self.transactions.as_ref().expect("only a transactional producer initializes transactions");
         let (bump, timeout) = (transactions.bump, transactions.timeout);
-        // With its own id and epoch a producer raises its epoch; without, it fences off whoever has the id.
+        // With its current id and epoch, a producer bumps its epoch; without them, it fences the previous
+        // holder of the transactional id.
         let none = Identity { id: -1, epoch: -1 };
         let own = self.idempotence.identity().filter(|_| bump).unwrap_or(none);
         let request = InitProducerIdRequest {
@@ -214,8 +216,8 @@ impl Producer {
             topics: topics.into_iter().map(topic).collect(),
         };
         self.send_call(now, node, version, &request, TransactionCall::Offsets, out);
-        // The group's partition joins the transaction with it, whatever becomes of the answer.
-        self.transactions.as_mut().expect("the caller has seen it").written();
+        // The request adds the group's offsets partition to the transaction, regardless of the response.
+        self.transactions.as_mut().expect("only a transactional producer sends offsets").written();
     }
 
     fn send_end(&mut self, now: Instant, commit: bool, out: &mut Outputs) {
@@ -237,7 +239,7 @@ impl Producer {
     }
 
     pub(super) fn transactional_id(&self) -> Arc<str> {
-        self.transactions.as_ref().map(|t| t.id().clone()).expect("the caller has seen it")
+        self.transactions.as_ref().map(|t| t.id().clone()).expect("only a transactional producer needs its transactional id")
     }
 
     pub(super) fn fail_transactions(&mut self, error: ClientError) {
@@ -247,7 +249,7 @@ impl Producer {
         self.idempotence.fail(error);
     }
 
-    // --- answers
+    // --- responses
 
     #[inline(never)]
     pub(super) fn transaction_done(
@@ -313,7 +315,7 @@ impl Producer {
         }
     }
 
-    /// The same again, after a backoff.
+    /// Schedules a retry of the request after the backoff.
     pub(super) fn ask_again(
         &mut self,
         now: Instant,
@@ -393,7 +395,7 @@ impl Producer {
     fn offsets_answered(&mut self, now: Instant, error: ErrorCode, out: &mut Outputs) {
         let Some(transactions) = &mut self.transactions else { return };
         match error {
-            // The transaction may be on its way to its abort: that has an answer of its own.
+            // An abort may have been requested meanwhile; it is completed by its own response.
             ErrorCode::NONE if transactions.group().is_none() => {}
             ErrorCode::NONE => transactions.done(),
             error if self.tries_again(now, TransactionCall::Offsets, error, out) => {}
@@ -428,7 +430,7 @@ impl Producer {
         let Some(transactions) = &mut self.transactions else { return };
         let aborts = transactions.state == TransactionState::Aborting;
         match error {
-            // The application waits until the epoch is another one.
+            // The operation completes only after the epoch has been bumped.
             ErrorCode::NONE if transactions.bump => transactions.started = false,
             ErrorCode::NONE => {
                 transactions.state = TransactionState::Ready;
@@ -452,7 +454,7 @@ impl Producer {
             }
             ErrorCode::UNKNOWN_PRODUCER_ID => {
                 self.abortable_with_another_epoch(error);
-                // An abort that has failed may be asked for again.
+                // A failed abort may be requested again.
                 if let Some(transactions) = self.transactions.as_mut().filter(|_| aborts) {
                     transactions.refuse(ClientError::from_code(error, None));
                 }
@@ -465,7 +467,8 @@ impl Producer {
         }
     }
 
-    /// Errors that go away, perhaps with another coordinator.
+    /// Schedules a retry, rediscovering the coordinator if it has moved. Returns false if the error is not
+    /// retriable.
     pub(super) fn tries_again(
         &mut self,
         now: Instant,
@@ -492,8 +495,8 @@ impl Producer {
         self.fail_transactions(ClientError::from_code(ErrorCode::PRODUCER_FENCED, None));
     }
 
-    /// The coordinator or a leader does not know the producer any more: the transaction is aborted, and the next one has
-    /// another epoch (`abortableErrorIfPossible`).
+    /// Handles a coordinator or leader that no longer knows the producer: the transaction must abort, and the
+    /// next one gets a new epoch (`abortableErrorIfPossible`).
     pub(super) fn abortable_with_another_epoch(&mut self, error: ErrorCode) {
         if let Some(transactions) = &mut self.transactions {
             transactions.bump |= transactions.joins.is_some();

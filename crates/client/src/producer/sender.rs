@@ -1,4 +1,4 @@
-//! Produce requests: sending what is due, and what their answers mean (`Sender.java`).
+//! Sending Produce requests and handling their responses (`Sender.java`).
 
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
@@ -22,20 +22,20 @@ use crate::io::Outputs;
 use crate::metadata::Broker;
 use crate::net::{Done, Outcome, SendOptions};
 
-/// The latest version that names topics.
+/// Last version that identifies topics by name.
 const LAST_WITH_NAMES: i16 = 12;
 
-/// The latest version of the older flow of transactions.
+/// Last version of Produce before transaction version 2.
 const LAST_BEFORE_VERSION_2: i16 = 11;
 
-/// An answer for one batch.
+/// Result of one attempt to send a batch.
 pub(super) struct Answer<'a> {
     pub error: ErrorCode,
     pub message: Option<&'a str>,
-    /// The correlation id of the request; -1 if none was sent, or if there is no error to report.
+    /// Correlation id of the request; -1 if none was sent, or if there is no error to report.
     pub correlation: i32,
     base_offset: i64,
-    /// -1 if the leader did not tell.
+    /// -1 if the leader did not report it.
     pub log_start_offset: i64,
     leader: Option<(i32, i32)>,
 }
@@ -89,7 +89,7 @@ impl Producer {
         self.net.maybe_update_metadata(now, out);
     }
 
-    /// Sends one request to each broker for which something is due. Whether any of them was ready.
+    /// Sends one request to each broker that has ready batches. Returns true if any broker was ready.
     #[inline(never)]
     fn send_what_is_due(&mut self, now: Instant, codecs: &dyn Codecs, out: &mut Outputs) -> bool {
         let mut sent = false;
@@ -105,7 +105,7 @@ impl Producer {
     fn send_to(&mut self, now: Instant, node: i32, codecs: &dyn Codecs, out: &mut Outputs) {
         let drained = match self.accumulator.drain(now, node, codecs) {
             Ok(drained) => drained,
-            // Only a codec that this build lacks gets here, and the owner has checked that it is there.
+            // Only a codec missing from this build can fail here, and the owner has checked for that.
             Err(error) => panic!("a batch cannot be closed: {error}"),
         };
         if drained.is_empty() {
@@ -150,12 +150,12 @@ impl Producer {
         }
     }
 
-    /// The latest version, unless some topic's id is not known.
+    /// Returns the latest usable version, which is lower if a topic id is unknown.
     fn produce_version(&self, node: i32, drained: &[Drained]) -> Option<i16> {
         let has_id =
             |part: &Drained| !self.net.metadata.topic(self.accumulator.slot(part.slot).topic).id.is_zero();
         let latest = match drained.iter().all(has_id) {
-            // From the next version on, writing to a partition makes it join the transaction.
+            // In later versions, writing to a partition implicitly adds it to the transaction.
             _ if self.joins_by_request() => LAST_BEFORE_VERSION_2,
             true => i16::MAX,
             false => LAST_WITH_NAMES,
@@ -187,7 +187,7 @@ impl Producer {
         topics
     }
 
-    // --- answers
+    // --- responses
 
     pub(super) fn request_done(
         &mut self,
@@ -271,7 +271,7 @@ impl Producer {
         self.not_named(now, call, correlation, codecs, out);
     }
 
-    /// The broker answered, and did not speak of these.
+    /// Handles batches whose partitions are missing from the response.
     pub(super) fn not_named(
         &mut self,
         now: Instant,
@@ -281,7 +281,7 @@ impl Producer {
         out: &mut Outputs,
     ) {
         for (slot, id) in call {
-            // As unknown as if the answer were lost.
+            // The outcome is unknown, as if the response had been lost.
             let answer = Answer::lost(
                 ErrorCode::NETWORK_EXCEPTION,
                 "The response does not name the partition",
@@ -300,13 +300,13 @@ impl Producer {
         codecs: &dyn Codecs,
         out: &mut Outputs,
     ) {
-        // A batch whose delivery time-out passed meanwhile has its outcome already.
+        // A batch whose delivery timeout expired meanwhile already has its outcome.
         let Some(mut batch) = self.accumulator.land(slot, id) else { return };
         if answer.error == ErrorCode::NONE {
             return self.acked(slot, &batch, answer.base_offset, out);
         }
         if answer.error == ErrorCode::DUPLICATE_SEQUENCE_NUMBER && batch.has_sequence() {
-            // It is in the log, and the leader does not remember where.
+            // The batch is in the log, but the leader no longer knows its offset.
             return self.acked(slot, &batch, -1, out);
         }
         batch.maybe_appended |= may_be_appended(answer.error, self.config.acks);
@@ -338,7 +338,7 @@ impl Producer {
         self.accumulator.requeue(now, slot, batch, &self.net.metadata, &mut self.rng);
     }
 
-    /// Errors that say that the metadata is stale; some name the new leader (KIP-951).
+    /// Requests a metadata update if the error indicates stale metadata, and applies a leader hint (KIP-951).
     #[cold]
     #[inline(never)]
     fn refresh_metadata(&mut self, slot: SlotIndex, answer: &Answer<'_>) {
@@ -393,7 +393,7 @@ impl Producer {
         self.forget_batch(slot, batch, error, out);
     }
 
-    /// Tells what became of a batch that was given up.
+    /// Frees a failed batch and emits its outcome.
     pub(super) fn forget_batch(
         &mut self,
         slot: SlotIndex,
@@ -408,7 +408,7 @@ impl Producer {
     }
 }
 
-/// With which exception a batch fails.
+/// Returns the exception with which a batch fails.
 fn failure(answer: &Answer<'_>) -> ClientError {
     let message = match answer.error {
         ErrorCode::CLUSTER_AUTHORIZATION_FAILED => {
@@ -421,7 +421,7 @@ fn failure(answer: &Answer<'_>) -> ClientError {
 
 fn answer<'a>(partition: &'a PartitionProduceResponse<'_>, correlation: i32) -> Answer<'a> {
     let leader = &partition.current_leader;
-    // The first record error says more than the code: which record, and why.
+    // The first record error is more specific than the code: it names the record and the cause.
     let record_error =
         partition.record_errors.iter().find_map(|error| error.batch_index_error_message.as_deref());
     Answer {
@@ -435,10 +435,10 @@ fn answer<'a>(partition: &'a PartitionProduceResponse<'_>, correlation: i32) -> 
     }
 }
 
-/// Whether an attempt that ended so may have left its records in a log.
+/// Returns true if an attempt that ended with `error` may have appended its records.
 ///
-/// What a leader refuses before it appends is definite. With acks=all a leader also answers some errors after the
-/// append: its leadership ended, or the in-sync replicas were too slow or too few.
+/// A rejection before the append is definite. With acks=all, a leader also returns some errors after the
+/// append: it lost leadership, or the in-sync replicas were too slow or too few.
 fn may_be_appended(error: ErrorCode, acks: Acks) -> bool {
     match error {
         ErrorCode::REQUEST_TIMED_OUT
@@ -446,7 +446,7 @@ fn may_be_appended(error: ErrorCode, acks: Acks) -> bool {
         | ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND
         | ErrorCode::KAFKA_STORAGE_ERROR
         | ErrorCode::UNKNOWN_SERVER_ERROR => true,
-        // Leadership, or the topic itself, may have gone while the request waited for the in-sync replicas.
+        // The leadership or the topic may have been lost while the request waited for the in-sync replicas.
         ErrorCode::NOT_LEADER_OR_FOLLOWER
         | ErrorCode::FENCED_LEADER_EPOCH
         | ErrorCode::UNKNOWN_TOPIC_OR_PARTITION
@@ -471,7 +471,7 @@ fn may_be_appended(error: ErrorCode, acks: Acks) -> bool {
         | ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER
         | ErrorCode::INVALID_PRODUCER_EPOCH
         | ErrorCode::UNKNOWN_PRODUCER_ID => false,
-        // What is not known to be refused before the append may have come after it.
+        // An error that is not known to precede the append may have followed it.
         _ => true,
     }
 }

@@ -1,46 +1,46 @@
 //! The sequence numbers of one partition (`TxnPartitionEntry.java`).
 //!
-//! A producer numbers the records that it sends to a partition, from 0 on for each producer id and epoch; the leader
-//! appends only what continues the numbers, and recognises what it has already. A batch gets its number when it is
-//! drained first, and keeps it over all attempts.
+//! A producer numbers the records that it sends to a partition, from 0 for each producer id and epoch. The
+//! leader appends only batches that continue the sequence, and recognizes duplicates. A batch gets its number
+//! when it is first drained and keeps it across retries.
 
 use wire::batch::{decrement_sequence, increment_sequence};
 
 use super::batch::{ProducerBatch, Stamp};
 
-/// Whom brokers take a producer for: its id, and how often it began to number anew.
+/// Producer id and epoch. The epoch increases whenever sequence numbers restart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Identity {
     pub id: i64,
     pub epoch: i16,
 }
 
-/// Half of the numbers: what lies further ahead lies behind.
+/// Half of the sequence space: a number that is further ahead than this counts as behind.
 const HALF: i32 = 1 << 30;
 
-/// Where a partition's numbers stand.
+/// Sequence number state of a partition.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Sequences {
-    /// Under which they count; none before the first batch.
+    /// Identity that the numbers belong to; `None` before the first batch.
     pub identity: Option<Identity>,
     next: i32,
-    /// How many batches were numbered.
+    /// Number of batches numbered so far.
     batches: u64,
     last_acked: Option<i32>,
-    /// A batch was given up: whether its records are in the log, and so which number the leader wants next, shows in what
-    /// becomes of the batches behind it.
+    /// True after a batch has failed. The outcomes of later batches show whether it is in the log, and so
+    /// which number the leader expects next.
     pub unresolved: bool,
 }
 
 impl Sequences {
-    /// Counts from 0 under another identity.
+    /// Restarts from 0 under a new identity.
     pub fn begin(&mut self, identity: Identity) {
         *self = Sequences { identity: Some(identity), ..Sequences::default() };
     }
 
-    /// Gives a batch the next numbers.
+    /// Assigns the next sequence numbers to a batch.
     pub fn number(&mut self, batch: &mut ProducerBatch) {
-        let identity = self.identity.expect("a partition's sequences begin with an identity");
+        let identity = self.identity.expect("a partition has an identity before its first batch is numbered");
         batch.stamp =
             Stamp { producer_id: identity.id, producer_epoch: identity.epoch, base_sequence: self.next };
         batch.ordinal = self.batches;
@@ -48,18 +48,18 @@ impl Sequences {
         self.batches += 1;
     }
 
-    /// How many batches were numbered from this one on.
+    /// Returns the number of batches numbered since this one, including it.
     pub fn batches_since(&self, batch: &ProducerBatch) -> u64 {
         self.batches - batch.ordinal
     }
 
-    /// How many numbers ago a batch began: more for an earlier one. In-flight batches are ordered by it, since numbers
-    /// start anew at 2^31.
+    /// Returns the distance from a batch's base sequence to the next sequence number; it is larger for
+    /// earlier batches. In-flight batches are ordered by it because sequence numbers wrap at 2^31.
     pub fn age(&self, batch: &ProducerBatch) -> i32 {
         decrement_sequence(self.next, batch.stamp.base_sequence)
     }
 
-    /// A batch is in the log.
+    /// Records that a batch was acknowledged.
     pub fn acked(&mut self, batch: &ProducerBatch) {
         let last = batch.last_sequence();
         let ahead = |known: i32| (1..HALF).contains(&decrement_sequence(last, known));
@@ -68,12 +68,12 @@ impl Sequences {
         }
     }
 
-    /// Whether no record was acknowledged under this identity.
+    /// Returns true if no record was acknowledged under this identity.
     pub fn none_acked(&self) -> bool {
         self.last_acked.is_none()
     }
 
-    /// Whether the last record that was numbered was acknowledged.
+    /// Returns true if the last numbered record was acknowledged.
     pub fn all_acked(&self) -> bool {
         self.next == self.last_acked.map_or(0, |last| increment_sequence(last, 1))
     }

@@ -1,15 +1,16 @@
-//! Transactions (KIP-98, KIP-447, KIP-890): the part of `TransactionManager.java` that is about them.
+//! Transactions (KIP-98, KIP-447, KIP-890): the transactional part of `TransactionManager.java`.
 //!
-//! A transactional producer has an id that outlives it: InitProducerId at the id's coordinator ends what an earlier
-//! producer left open and fences it off. From then on records and consumed offsets go into transactions that the
-//! coordinator commits or aborts as a whole. With `transaction.version` 2 partitions join a transaction when they are
-//! written to, and every end of a transaction raises the epoch, so that nothing of it can come late. In clusters of an
-//! older version they join by request: `joining`. `requests` has what is said to coordinators for all this.
+//! The transactional id outlives a producer: InitProducerId at the id's coordinator ends any transaction that
+//! an earlier producer left open, and fences that producer. Records and consumed offsets then go into
+//! transactions that the coordinator commits or aborts atomically. With `transaction.version` 2, writing to a
+//! partition adds it to the transaction, and every transaction end bumps the epoch, which fences late
+//! requests. With older versions, partitions are added explicitly (`add_partitions`). The coordinator
+//! requests are in `requests`.
 //!
-//! The owner asks for one thing at a time ([`Producer::init_transactions`], [`Producer::send_offsets`],
-//! [`Producer::end_transaction`]), as an application's thread blocks, and is told by
-//! [`Producer::take_transaction_result`] how it ended. After an error that [`Producer::must_abort`] tells of, the
-//! transaction can only be aborted; after one that [`Producer::error`] tells of, only another producer helps.
+//! Like a blocking application thread, the owner starts one operation at a time
+//! ([`Producer::init_transactions`], [`Producer::send_offsets`], [`Producer::end_transaction`]) and gets its
+//! result from [`Producer::take_transaction_result`]. If [`Producer::must_abort`] is true, the transaction
+//! can only be aborted; after any other [`Producer::transaction_error`], the producer must be replaced.
 
 use alloc::format;
 use alloc::string::String;
@@ -26,32 +27,30 @@ use crate::error::ClientError;
 use crate::event::TopicPartition;
 use crate::net::{Features, sooner};
 
-/// The level of the feature `transaction.version` from which partitions join by being written to.
+/// First level of the feature `transaction.version` at which writing to a partition adds it to the
+/// transaction.
 const VERSION_2: i16 = 2;
 
-/// Where a transactional producer stands (`TransactionManager.State`).
+/// State of a transactional producer (`TransactionManager.State`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum TransactionState {
-    /// It has no producer id yet.
+    /// No producer id yet.
     #[default]
     Uninitialized,
-    /// It asks for one.
+    /// The producer id is being requested.
     Initializing,
     /// No transaction is open.
     Ready,
-    /// One is.
     InTransaction,
-    /// It is being committed.
     Committing,
-    /// It is being aborted.
     Aborting,
-    /// It can only be aborted.
+    /// The transaction can only be aborted.
     AbortableError,
-    /// Nothing can be done any more.
+    /// The producer can no longer be used.
     FatalError,
 }
 
-/// What the application waits for.
+/// Operation that the application is waiting for.
 #[derive(Clone, Debug)]
 pub(super) enum Operation {
     Init,
@@ -60,7 +59,7 @@ pub(super) enum Operation {
 }
 
 impl Operation {
-    /// Java's name of it in time-outs.
+    /// Returns the name that Java uses in timeout messages.
     pub fn name(&self) -> String {
         match self {
             Operation::Init => "InitProducerId".into(),
@@ -70,13 +69,12 @@ impl Operation {
     }
 }
 
-/// A coordinator, as far as it is known.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Coordinator {
     pub node: Option<i32>,
 }
 
-/// The transactions of a producer.
+/// Transaction state of a producer.
 #[derive(Clone, Debug)]
 pub(super) struct Transactions {
     id: Arc<str>,
@@ -84,24 +82,24 @@ pub(super) struct Transactions {
     pub state: TransactionState,
     pub operation: Option<(Operation, Instant)>,
     pub result: Option<Result<(), ClientError>>,
-    /// The coordinator may know of the transaction: something was written or committed in it.
+    /// True if the coordinator may know of the transaction, because records or offsets were sent in it.
     pub started: bool,
-    /// Why it must be aborted, or why nothing can be done.
+    /// Cause of `AbortableError` or `FatalError`.
     error: Option<ClientError>,
     pub of_id: Coordinator,
     pub of_group: Coordinator,
-    /// A request about transactions is in flight: there is one at a time.
+    /// True while a transaction request is in flight; there is at most one.
     pub asked: bool,
     pub retry_at: Option<Instant>,
-    /// What the cluster's features were when the last transaction ended: the next one follows them.
+    /// Cluster features as of the end of the last transaction; they apply to the next one.
     features: Features,
-    /// The older flow, where the transaction has to follow it.
+    /// `Some` if the transaction must add its partitions explicitly.
     pub joins: Option<Joins>,
-    /// Another epoch is to be had once the transaction has ended (`clientSideEpochBumpRequired`).
+    /// True if the epoch must be bumped after the transaction has ended (`clientSideEpochBumpRequired`).
     pub bump: bool,
 }
 
-/// A request about transactions that is in flight.
+/// Kind of the transaction request in flight.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum TransactionCall {
     Find { key_type: i8 },
@@ -146,7 +144,7 @@ impl Transactions {
         sooner(limit, self.retry_at.filter(|_| joins || self.operation.is_some()))
     }
 
-    /// What `send` throws now, if records cannot be sent.
+    /// Returns the error that `send` throws if records cannot be sent now.
     pub fn refusal(&self) -> Option<ClientError> {
         match self.state {
             TransactionState::InTransaction => None,
@@ -167,7 +165,7 @@ impl Transactions {
         }
     }
 
-    /// With what batches fail that were never sent: those of a transaction that will not be committed.
+    /// Returns the error for unsent batches if the transaction will not be committed.
     pub fn end_of_unsent(&self) -> Option<ClientError> {
         match self.state {
             TransactionState::AbortableError => self.error.clone(),
@@ -179,7 +177,7 @@ impl Transactions {
         }
     }
 
-    /// The group whose offsets are being sent.
+    /// Returns the group whose offsets are being sent.
     pub fn group(&self) -> Option<Arc<str>> {
         match &self.operation {
             Some((Operation::Offsets { group, .. }, _)) => Some(group.group.clone()),
@@ -187,18 +185,18 @@ impl Transactions {
         }
     }
 
-    /// A record goes into the transaction.
+    /// Records that the coordinator may know of the transaction.
     pub fn written(&mut self) {
         self.started = true;
     }
 
-    /// A batch failed for good, or a record before it was in one: the transaction cannot be committed
+    /// Records that a batch or an unbatched record has failed, so that the transaction cannot commit
     /// (`maybeTransitionToErrorState`).
     pub fn record_failed(&mut self, error: &ClientError) {
         if is_fatal(error.code) {
             return self.fail(error.clone());
         }
-        // Which numbers the leader wants next is not known: those of the next transaction begin anew.
+        // The leader's next sequence number is unknown, so the next transaction must restart from 0.
         self.bump |= self.joins.is_some();
         if self.state == TransactionState::Aborting {
             return;
@@ -211,7 +209,8 @@ impl Transactions {
         self.abortable(aborted.caused_by(error.clone()));
     }
 
-    /// Nobody knows which number a partition wants next (`maybeResolveSequences`): what led to it stays the reason.
+    /// Handles a partition whose next sequence number is unknown (`maybeResolveSequences`). An earlier
+    /// abortable error remains the cause.
     pub fn numbers_end(&mut self) {
         self.bump |= self.joins.is_some();
         if self.state != TransactionState::AbortableError {
@@ -221,8 +220,8 @@ impl Transactions {
         }
     }
 
-    /// The cluster's features may have changed. An epoch stands between transactions of the older flow and those that
-    /// partitions join by being written to: a marker of the former that is late must not end one of the latter.
+    /// Applies newer cluster features. An upgrade to version 2 requires an epoch bump, so that a late marker
+    /// of an older transaction cannot end a new one.
     pub fn follow(&mut self, features: Features, at_start: bool) {
         if features.epoch <= self.features.epoch {
             return;
@@ -232,7 +231,7 @@ impl Transactions {
         self.bump |= !at_start && joined_by_request && !self.joins_by_request();
     }
 
-    /// Whether partitions have to join the next transaction by request.
+    /// Returns true if the next transaction must add its partitions explicitly.
     pub fn joins_by_request(&self) -> bool {
         self.features.transaction_version < VERSION_2
     }
@@ -245,12 +244,11 @@ impl Transactions {
         }
     }
 
-    /// The transaction can only be aborted. While it is, what else goes wrong with it no longer matters
-    /// (`transitionToAbortableError`).
+    /// Makes the transaction abort-only. Errors during an abort are ignored (`transitionToAbortableError`).
     pub fn abortable(&mut self, error: ClientError) {
         match self.state {
             TransactionState::FatalError | TransactionState::Aborting => return,
-            // There is nothing to abort, and without a producer id nothing can be done either.
+            // There is nothing to abort, and without a producer id the producer is unusable.
             TransactionState::Uninitialized | TransactionState::Initializing => return self.fail(error),
             _ => {}
         }
@@ -259,14 +257,14 @@ impl Transactions {
         self.error = Some(error);
     }
 
-    /// What was asked for has failed, and may be asked for again.
+    /// Fails the pending operation; the application may request it again.
     pub fn refuse(&mut self, error: ClientError) {
         if self.operation.take().is_some() {
             self.result = Some(Err(error));
         }
     }
 
-    /// What Java throws when the application asks for something else after a call that timed out.
+    /// Returns the error that Java throws if a different operation follows one that timed out.
     fn pending(&self, asked: &Operation) -> Option<ClientError> {
         let before = match (self.state, asked) {
             (TransactionState::Initializing, Operation::Init)
@@ -296,7 +294,7 @@ impl Transactions {
     }
 }
 
-/// Errors after which a producer of transactions, or one that is idempotent, can do nothing more.
+/// Returns true for errors that are fatal to a transactional or idempotent producer.
 pub(super) fn is_fatal(error: ErrorCode) -> bool {
     matches!(
         error,
@@ -321,41 +319,41 @@ fn name_of(state: TransactionState) -> &'static str {
     }
 }
 
-/// What the application may ask for.
 impl Producer {
-    /// Where the transactional producer stands; `None` without a `transactional.id`.
+    /// Returns the transaction state; `None` without a `transactional.id`.
     pub fn transaction_state(&self) -> Option<TransactionState> {
         self.transactions.as_ref().map(|t| t.state)
     }
 
-    /// Whether the transaction can only be aborted.
+    /// Returns true if the transaction can only be aborted.
     pub fn must_abort(&self) -> bool {
         self.transaction_state() == Some(TransactionState::AbortableError)
     }
 
-    /// What has gone wrong, if only an abort or another producer helps.
+    /// Returns the abortable or fatal error, if any.
     pub fn transaction_error(&self) -> Option<&ClientError> {
         self.transactions.as_ref().and_then(|t| t.error.as_ref())
     }
 
-    /// How what was asked for last has ended, once it has.
+    /// Takes the result of the last operation once it has completed.
     pub fn take_transaction_result(&mut self) -> Option<Result<(), ClientError>> {
         self.transactions.as_mut()?.result.take()
     }
 
-    /// Whether [`Producer::take_transaction_result`] has something to tell.
+    /// Returns true if [`Producer::take_transaction_result`] would return a result.
     pub fn has_transaction_result(&self) -> bool {
         self.transactions.as_ref().is_some_and(|t| t.result.is_some())
     }
 
-    /// `initTransactions`: ends what an earlier producer of this id left open, and fences it off.
+    /// `initTransactions`: ends any open transaction of an earlier producer with this id, and fences that
+    /// producer.
     pub fn init_transactions(&mut self, now: Instant) {
         self.ask(now, Operation::Init, TransactionState::Initializing);
     }
 
     /// `beginTransaction`.
     pub fn begin_transaction(&mut self) -> Result<(), ClientError> {
-        let transactions = self.transactions.as_mut().expect("a producer with a transactional.id");
+        let transactions = self.transactions.as_mut().expect("transactions require a transactional.id");
         match transactions.state {
             TransactionState::Ready => {
                 transactions.state = TransactionState::InTransaction;
@@ -372,7 +370,7 @@ impl Producer {
         }
     }
 
-    /// `sendOffsetsToTransaction`: offsets that a consumer has read are committed with the transaction.
+    /// `sendOffsetsToTransaction`: commits consumed offsets as part of the transaction.
     pub fn send_offsets(
         &mut self,
         now: Instant,
@@ -390,7 +388,7 @@ impl Producer {
 
     fn ask(&mut self, now: Instant, operation: Operation, state: TransactionState) {
         let limit = now + self.config.max_block;
-        let transactions = self.transactions.as_mut().expect("a producer with a transactional.id");
+        let transactions = self.transactions.as_mut().expect("transactions require a transactional.id");
         let aborts = matches!(operation, Operation::End { commit: false });
         let refused = match transactions.state {
             TransactionState::FatalError => true,

@@ -13,12 +13,13 @@ use super::sender::Answer;
 use crate::error::ClientError;
 
 impl Producer {
-    /// From now on, warnings are kept for [`Producer::take_warnings`].
+    /// Starts recording warnings for [`Producer::take_warnings`].
     pub fn keep_warnings(&mut self) {
         self.warnings.get_or_insert_default();
     }
 
-    /// The warnings since the last call, in order, each with the prefix of the producer's `LogContext`.
+    /// Returns the warnings since the last call, in order, each with the prefix of the producer's
+    /// `LogContext`.
     pub fn take_warnings(&mut self) -> Vec<String> {
         self.warnings.as_mut().map(core::mem::take).unwrap_or_default()
     }

@@ -1,4 +1,5 @@
-//! What the scripted brokers answer: each API as Kafka answers it, from the cluster's state and a rule's decision.
+//! Responses of the scripted brokers: each API behaves as in Kafka, given the cluster's state and the rule's
+//! action.
 
 use alloc::borrow::Cow;
 use alloc::string::ToString;
@@ -43,7 +44,7 @@ impl Fake {
         let mut response = ApiVersionsResponse {
             api_keys: wire::api::APIS.iter().filter_map(range).collect(),
             finalized_features: self.finalized.iter().map(finalized).collect(),
-            // The offset up to which brokers know the metadata: it grows all the time.
+            // The brokers' metadata offset, which keeps growing.
             finalized_features_epoch: (self.now.0 / 1_000_000) as i64,
             ..ApiVersionsResponse::default()
         };
@@ -240,7 +241,7 @@ impl Fake {
             if !id.is_zero() && id != self.topic_id {
                 data.error_code = ErrorCode::UNKNOWN_TOPIC_ID.0;
             } else if partition.leader == node && self.closest.is_some_and(|closest| closest != node) {
-                data.preferred_read_replica = self.closest.expect("just seen");
+                data.preferred_read_replica = self.closest.expect("the preferred replica was checked above");
             } else if partition.leader != node && self.closest != Some(node) {
                 data.error_code = ErrorCode::NOT_LEADER_OR_FOLLOWER.0;
             } else if offset > partition.end() || offset < partition.start {

@@ -1,9 +1,10 @@
 //! A scripted cluster for tests: frames in, frames out, virtual time. One topic, `t`; brokers `broker-1:9092` ….
 //!
-//! It keeps real logs of the batches that it accepts and answers as Kafka does, unless the test says otherwise: a
-//! broker may be down or silent, and a rule may refuse, lose or close on chosen requests.
+//! The cluster keeps real logs of the batches it accepts and responds like Kafka, unless the test injects
+//! faults: a broker may be down or unresponsive, and a rule may reject chosen requests or break their
+//! connection.
 
-// Tests and benchmarks include this file by its path, so the places of its modules are given too.
+// Tests and benchmarks include this file by its path, so its modules need explicit paths too.
 mod answers;
 mod partition;
 
@@ -40,25 +41,25 @@ pub const TOPIC_ID: Uuid = Uuid([7; 16]);
 const LATENCY: Nanos = Nanos::from_millis(1);
 const WALL_AT_START: i64 = 1_767_225_600_000;
 
-/// A partition in a fetch: its number, its topic and an offset.
+/// A partition in a fetch: index, topic id and offset.
 type Wanted = (i32, Uuid, i64);
 
-/// What becomes of a request.
+/// Treatment of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fall {
-    /// It is done and answered.
+    /// Apply the request and respond.
     Answer,
-    /// It is not done; the answer is this error.
+    /// Do not apply the request; respond with this error.
     Refuse(ErrorCode),
-    /// It is done, and the answer is this error.
+    /// Apply the request, but respond with this error.
     DoAndSay(ErrorCode),
-    /// It is done, and the connection breaks.
+    /// Apply the request, then break the connection.
     DoAndBreak,
-    /// The connection breaks before it is done.
+    /// Break the connection without applying the request.
     Break,
 }
 
-/// A request as rules see it.
+/// A received request, as passed to rules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Seen {
     pub at: Instant,
@@ -87,33 +88,33 @@ enum Due {
     Fetch { conn: ConnId, node: i32, version: i16, correlation: i32, wanted: Vec<Wanted>, session: i32 },
 }
 
-/// Answers requests of an API in the cluster's stead: version, correlation id and body in, a whole frame out, or
-/// silence.
+/// Overrides an API: takes version, correlation id and body, and returns a complete response frame, or `None`
+/// for no response.
 pub type Handler = Box<dyn FnMut(i16, i32, &mut Reader<'_>) -> Option<Rope>>;
 
-/// Decides about a request.
+/// Chooses the treatment of each request.
 pub type Rule = Box<dyn FnMut(&Seen) -> Fall>;
 
-/// The cluster, the time, and what the client did.
+/// The cluster, the clock, and a record of the client's outputs.
 pub struct Fake {
     pub now: Instant,
     pub partitions: Vec<Partition>,
     pub topic_exists: bool,
-    /// Another one after the topic was made again.
+    /// Changes when the topic is recreated.
     pub topic_id: Uuid,
     pub down: Vec<i32>,
-    /// They accept nothing and answer nothing.
+    /// Brokers that accept nothing and never respond.
     pub silent: Vec<i32>,
     pub brokers: i32,
     pub sessions: bool,
-    /// The replica that leaders tell consumers to read from.
+    /// Preferred read replica that leaders return to consumers.
     pub closest: Option<i32>,
     pub versions: SortedMap<ApiKey, (i16, i16)>,
-    /// The finalized features that brokers tell of.
+    /// Finalized features that brokers report.
     pub finalized: Vec<(&'static str, i16)>,
     pub rule: Rule,
     pub handlers: SortedMap<ApiKey, Handler>,
-    /// Damages every third answer.
+    /// If set, corrupts every third response.
     pub mangle: Option<Rng>,
     pub next_producer_id: i64,
     pub first_producer_epoch: i16,
@@ -122,13 +123,13 @@ pub struct Fake {
     pub exit: Option<i32>,
     pub stdout: String,
     pub stderr: String,
-    /// A digest of all that the client put out.
+    /// Digest of all outputs of the client.
     pub trace: Vec<u8>,
     conns: SortedMap<ConnId, i32>,
     due: alloc::collections::BTreeMap<(Instant, u64), Due>,
     next: u64,
     fetch_sessions: SortedMap<i32, SortedMap<i32, (Uuid, i64)>>,
-    /// What came on connections whose Fetch waits: a broker answers in order.
+    /// Requests queued behind a parked Fetch, since a broker responds in order.
     held: SortedMap<ConnId, Vec<Rope>>,
     out: Outputs,
 }
@@ -146,7 +147,7 @@ pub fn ms(ms: u64) -> Instant {
 }
 
 impl Fake {
-    /// Brokers 1, 2, …, and partition `p` led by broker `p % brokers + 1`.
+    /// Creates brokers 1, 2, …; partition `p` is led by broker `p % brokers + 1`.
     pub fn new(brokers: i32, partitions: i32) -> Fake {
         let partition = |p: i32| Partition {
             leader: p % brokers + 1,
@@ -188,7 +189,7 @@ impl Fake {
         }
     }
 
-    /// Fills a partition with values as one batch, in its present epoch.
+    /// Appends the values to a partition as one batch in its current epoch.
     pub fn produce(&mut self, partition: usize, values: &[&str]) {
         let mut builder = BatchBuilder::new();
         let now_ms = WALL_AT_START + self.now.0 as i64 / 1_000_000;
@@ -207,7 +208,7 @@ impl Fake {
         self.input(machine, Input::Stop);
     }
 
-    /// Lets time pass until `until`.
+    /// Advances time to `until`.
     pub fn run(&mut self, machine: &mut dyn Machine, until: Instant) {
         let mut steps = 0;
         loop {
@@ -231,7 +232,7 @@ impl Fake {
         self.now = until;
     }
 
-    /// The process of a broker dies: its connections are reset.
+    /// Kills a broker, which resets its connections.
     pub fn kill(&mut self, node: i32) {
         self.down.push(node);
         let dead: Vec<ConnId> =
@@ -245,7 +246,7 @@ impl Fake {
         self.seen.iter().filter(|seen| seen.key == key).count()
     }
 
-    /// What was acknowledged: number, offset and partition; `-1` for an unknown offset.
+    /// Returns number, offset and partition of each acknowledged message; `-1` for an unknown offset.
     pub fn acked(&self) -> Vec<(u64, i64, i32)> {
         let mut acked = Vec::new();
         for (_, event) in &self.events {
@@ -270,7 +271,7 @@ impl Fake {
         failed
     }
 
-    /// Offset and message number of what was polled of a partition.
+    /// Returns offset and message number of each record polled from a partition.
     pub fn polled(&self, partition: i32) -> Vec<(i64, u32)> {
         let mut polled = Vec::new();
         for (_, event) in &self.events {
@@ -453,10 +454,10 @@ impl Fake {
     }
 }
 
-/// Flips bits of every third frame, or cuts it off.
+/// Flips bits in, or truncates, every third frame.
 fn mangle(frame: &mut Rope, rng: &mut Rng) {
     let mut bytes = frame.to_bytes().to_vec();
-    // The correlation id stays, so that what comes after it is looked at.
+    // Keep the correlation id intact so that the rest of the frame is parsed.
     if below(rng, 3) > 0 || bytes.len() <= 4 {
         return;
     }
@@ -469,12 +470,12 @@ fn mangle(frame: &mut Rope, rng: &mut Rng) {
     *frame = Rope::from(bytes::Bytes::from(bytes));
 }
 
-/// Settings from pairs.
+/// Builds settings from key-value pairs.
 pub fn settings(pairs: &[(&str, &str)]) -> SortedMap<String, String> {
     pairs.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect()
 }
 
-/// A topic's name as specs want it.
+/// Returns the topic name in the form that specs take.
 pub fn topic() -> Arc<str> {
     TOPIC.into()
 }

@@ -15,7 +15,7 @@ pub struct Partition {
     /// Batches with their offsets and leader epochs.
     pub log: Vec<Rope>,
     pub start: i64,
-    /// Where the epochs that were led begin.
+    /// Start offset of each leader epoch.
     pub epochs: Vec<(i32, i64)>,
     /// `max.message.bytes`
     pub largest: usize,
@@ -26,7 +26,7 @@ impl Partition {
         self.log.last().map_or(self.start, |batch| Batch::parse(batch).unwrap().header.next_offset())
     }
 
-    /// The values, in order.
+    /// Returns the values in log order.
     pub fn values(&self) -> Vec<String> {
         let mut values = Vec::new();
         for batch in &self.log {
@@ -55,8 +55,8 @@ impl Partition {
         base
     }
 
-    /// What a leader does with a batch of an idempotent producer: appends it, knows its offset already, or refuses it.
-    /// It knows the last five batches of a producer that are in the log.
+    /// Checks a batch of an idempotent producer as a leader does: `None` to append it, the offset of a
+    /// duplicate, or an error. The last five batches of each producer in the log are considered.
     pub fn check_sequence(&self, records: &Rope) -> Result<Option<i64>, ErrorCode> {
         if records.len() > self.largest {
             return Err(ErrorCode::MESSAGE_TOO_LARGE);
@@ -82,13 +82,13 @@ impl Partition {
         if new.base_sequence == expected { Ok(None) } else { Err(ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER) }
     }
 
-    /// Another broker leads, in a new epoch.
+    /// Elects a leader in a new epoch.
     pub fn elect(&mut self, leader: i32) {
         self.leader = leader;
         self.epoch += 1;
     }
 
-    /// Cuts whole batches from `offset` on.
+    /// Removes whole batches from `offset` on.
     pub fn truncate(&mut self, offset: i64) {
         self.log.retain(|batch| Batch::parse(batch).unwrap().header.next_offset() <= offset);
         self.epochs.retain(|&(_, start)| start < offset);

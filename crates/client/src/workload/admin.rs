@@ -1,4 +1,4 @@
-//! A scenario's admin client: one command, again and again, as somebody at a terminal would.
+//! A scenario's admin client: runs one command repeatedly, like an operator at a terminal.
 
 use alloc::boxed::Box;
 use alloc::sync::Arc;
@@ -12,19 +12,17 @@ use crate::Rng;
 use crate::command::{CommandProcess, CommandSpec};
 use crate::io::{Input, Output, Outputs};
 
-/// What a scenario says about an admin client.
+/// Configuration of a scenario's admin client.
 #[derive(Clone, Debug)]
 pub struct AdminSpec {
-    /// The client's name.
     pub name: Arc<str>,
-    /// The command.
     pub command: CommandSpec,
-    /// The pause between the end of one run and the beginning of the next: from the first to the second.
+    /// Minimum and maximum pause between the end of one run and the start of the next.
     pub every: (Nanos, Nanos),
 }
 
-/// A scenario's admin client. Each run of its command is a process of its own: what it prints comes out, its exit
-/// status is not the client's.
+/// A scenario's admin client. Each run of the command is a separate process whose output is forwarded and
+/// whose exit status is discarded.
 #[derive(Clone)]
 pub struct AdminClient {
     spec: AdminSpec,
@@ -36,13 +34,13 @@ pub struct AdminClient {
 }
 
 impl AdminClient {
-    /// An admin client that waits for [`Input::Start`].
+    /// Creates a client that waits for [`Input::Start`].
     pub fn new(spec: AdminSpec, rng: Rng) -> AdminClient {
-        assert!(spec.every.0 <= spec.every.1, "a pause is a range");
+        assert!(spec.every.0 <= spec.every.1, "the minimum pause does not exceed the maximum");
         AdminClient { spec, rng, running: None, open: SortedSet::new(), next_run: None }
     }
 
-    /// Takes one input.
+    /// Handles one input.
     pub fn handle(&mut self, now: Now, input: Input, codecs: &dyn Codecs, out: &mut Outputs) {
         match input {
             Input::Start => self.run(now, codecs, out),
@@ -56,7 +54,7 @@ impl AdminClient {
         }
     }
 
-    /// When it wants [`Input::Timer`].
+    /// Returns the time at which the client needs [`Input::Timer`].
     pub fn deadline(&self) -> Option<Instant> {
         match &self.running {
             Some(command) => command.deadline(),
@@ -73,7 +71,7 @@ impl AdminClient {
         self.pass(now, Input::StdinClosed, codecs, out);
     }
 
-    /// Hands an input to the running command and looks at what it wants.
+    /// Forwards an input to the running command and tracks its connections and exit.
     fn pass(&mut self, now: Now, input: Input, codecs: &dyn Codecs, out: &mut Outputs) {
         let Some(command) = &mut self.running else { return };
         if let Input::Closed { conn, .. } | Input::ConnectFailed { conn, .. } = &input {

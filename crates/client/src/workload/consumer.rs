@@ -18,37 +18,36 @@ use crate::io::{Input, Output, Outputs};
 use crate::mutant::Mutants;
 use crate::net::sooner;
 
-/// What a consumer reads.
+/// Partitions that a consumer reads.
 #[derive(Clone, Debug)]
 pub enum Assignment {
-    /// These partitions. With a `group.id` among its settings it begins where the group has committed, and commits for
-    /// it, without being a member.
+    /// These partitions. With a `group.id` in its settings, the consumer starts at the group's offsets and
+    /// commits for the group without being a member.
     Partitions(Vec<TopicPartition>),
     /// All partitions of these topics, without a group.
     Topics(Vec<Arc<str>>),
-    /// What the group gives this member of these topics.
+    /// The partitions of these topics that the group assigns to this member.
     Group {
-        /// The topics.
         topics: Vec<Arc<str>>,
-        /// The group, `group.id`.
+        /// `group.id`.
         group: Arc<str>,
     },
 }
 
-/// Where a consumer begins.
+/// Initial position of a consumer.
 #[derive(Clone, Debug)]
 pub enum From {
-    /// Where `auto.offset.reset` says.
+    /// According to `auto.offset.reset`.
     Reset,
     /// The log start offset.
     Beginning,
     /// The end: the high watermark, or the last stable offset.
     End,
-    /// These offsets; partitions that are not named begin where `auto.offset.reset` says.
+    /// These offsets; other partitions start according to `auto.offset.reset`.
     Offsets(SortedMap<TopicPartition, i64>),
 }
 
-/// When a consumer commits the offsets of what it read.
+/// Point at which a consumer commits its offsets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Commit {
     /// `enable.auto.commit`: every `auto.commit.interval.ms`, in `poll`.
@@ -57,47 +56,43 @@ pub enum Commit {
     Before,
     /// `commitSync` once all records of a poll are processed: at least once.
     After,
-    /// Never.
     None,
 }
 
-/// What a scenario says about a consumer.
+/// Configuration of a scenario's consumer.
 #[derive(Clone, Debug)]
 pub struct ConsumerSpec {
     /// The client's name, also its `client.id`.
     pub name: Arc<str>,
-    /// Where to begin.
+    /// Bootstrap servers.
     pub bootstrap: Vec<Endpoint>,
-    /// What to read.
     pub assignment: Assignment,
-    /// Where to begin.
     pub from: From,
-    /// The time that the application takes for each record.
+    /// Processing time per record.
     pub processing: Nanos,
-    /// When offsets are committed. Nothing is without a `group.id`.
+    /// Has no effect without a `group.id`.
     pub commit: Commit,
-    /// The producers whose messages it may meet.
+    /// Producers whose messages the consumer may read.
     pub names: Names,
     /// Kafka's settings, by name.
     pub config: Settings,
-    /// Bugs that are switched on.
+    /// Enabled mutants.
     pub mutants: Mutants,
 }
 
-/// What the application's thread is in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Doing {
     /// `poll`.
     Polling,
-    /// `commitSync`, before it processes what the last poll returned.
+    /// In `commitSync`, before processing the records of the last poll.
     CommittingBefore,
-    /// Processing what its last poll returned, until then.
+    /// Processing the records of the last poll until this time.
     Processing(Instant),
-    /// `commitSync`, after it processed that.
+    /// In `commitSync`, after processing them.
     CommittingAfter,
 }
 
-/// A scenario's consumer: polls, processes what it got, and polls again.
+/// A scenario's consumer: polls, processes the records, and polls again.
 #[derive(Clone)]
 pub struct ConsumerClient {
     spec: ConsumerSpec,
@@ -105,7 +100,7 @@ pub struct ConsumerClient {
     collector: Collector,
     metadata_version: u64,
     started: bool,
-    /// What the application does between two polls.
+    /// Current activity of the application thread.
     doing: Doing,
     stop_asked: bool,
     closing: bool,
@@ -114,7 +109,7 @@ pub struct ConsumerClient {
 }
 
 impl ConsumerClient {
-    /// A consumer that waits for [`Input::Start`].
+    /// Creates a consumer that waits for [`Input::Start`].
     pub fn new(spec: ConsumerSpec, rng: Rng) -> Result<ConsumerClient, ConfigError> {
         let group = match &spec.assignment {
             Assignment::Group { group, .. } => Some(&**group),
@@ -137,7 +132,7 @@ impl ConsumerClient {
         })
     }
 
-    /// Takes one input.
+    /// Handles one input.
     pub fn handle(&mut self, now: Now, input: Input, codecs: &dyn Codecs, out: &mut Outputs) {
         if self.exit.is_some() {
             return;
@@ -157,7 +152,7 @@ impl ConsumerClient {
                 break;
             }
             self.consumer.drive(now, out);
-            // Driving the consumer may have ended in an exception, which the next poll throws.
+            // Driving the consumer may have raised an exception, which the next poll throws.
             let goes_on = match self.doing {
                 Doing::Polling => self.consumer.has_records(),
                 Doing::CommittingBefore | Doing::CommittingAfter => self.consumer.has_commit_result(),
@@ -176,12 +171,12 @@ impl ConsumerClient {
         };
     }
 
-    /// When it wants [`Input::Timer`].
+    /// Returns the time at which the client needs [`Input::Timer`].
     pub fn deadline(&self) -> Option<Instant> {
         self.deadline
     }
 
-    /// The consumer, for who looks at positions.
+    /// Returns the underlying consumer, for example to inspect positions.
     pub fn consumer(&self) -> &Consumer {
         &self.consumer
     }
@@ -221,7 +216,7 @@ impl ConsumerClient {
         }
     }
 
-    /// The application's loop: poll, perhaps commit, process, perhaps commit, poll.
+    /// Runs the application loop: poll, optionally commit, process, optionally commit.
     fn work(&mut self, now: Now, codecs: &dyn Codecs, out: &mut Outputs) {
         loop {
             match self.doing {
@@ -247,7 +242,7 @@ impl ConsumerClient {
         }
     }
 
-    /// Whether there is more to do.
+    /// Polls once. Returns true if the loop should continue.
     fn poll(&mut self, now: Now, codecs: &dyn Codecs, out: &mut Outputs) -> bool {
         if self.stop_asked {
             self.closing = true;
@@ -278,7 +273,7 @@ impl ConsumerClient {
         true
     }
 
-    /// Commits, if it is the time at which the application does.
+    /// Starts a commit if `when` is the configured commit point. Returns true if it did.
     fn commit_if(&mut self, when: Commit, doing: Doing, now: Now, out: &mut Outputs) -> bool {
         let commits = self.spec.commit == when && self.consumer.config().group.is_some();
         if commits {
@@ -293,7 +288,7 @@ impl ConsumerClient {
         self.doing = Doing::Processing(until);
     }
 
-    /// An exception that the application does not handle ends it.
+    /// Terminates the application after an unhandled exception.
     fn fail(&mut self, error: &ClientError, out: &mut Outputs) {
         out.event(|| ClientEvent::ConsumerFailed {
             error: error.code.name(),

@@ -1,9 +1,10 @@
 //! The clients of a scenario: a producer that sends at a regular rate, a consumer, a program that copies
 //! in transactions, and a reader that reads to the end.
 //!
-//! A message of client `NAME` has the value `NAME-0`, `NAME-1`, …, padded with spaces to the wanted size, and the key
-//! `k0`, `k1`, … in turn. Message `i` is due at start + i / rate, so two runs make the same messages at the same
-//! times. A process that is started again goes on with the number that it is given.
+//! The messages of client `NAME` have the values `NAME-0`, `NAME-1`, …, padded with spaces to the configured
+//! size, and cycle through the keys `k0`, `k1`, …. Message `i` is due at start + i / rate, so two runs
+//! produce the same messages at the same times. A restarted process continues with the number that it is
+//! given.
 
 mod admin;
 mod consumer;
@@ -29,12 +30,11 @@ pub use producer::{ProducerClient, ProducerSpec};
 pub use reader::{ReaderClient, ReaderSpec};
 pub use transactional::{TransactionalClient, TransactionalSpec};
 
-/// So many messages in so much time.
+/// A message rate: `messages` per `per`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rate {
-    /// Messages.
     pub messages: u64,
-    /// Time, not zero.
+    /// Must not be zero.
     pub per: Nanos,
 }
 
@@ -44,13 +44,13 @@ pub struct Rate {
 pub struct Names(pub Arc<[Arc<str>]>);
 
 impl Names {
-    /// From a list.
     pub fn new(names: Vec<Arc<str>>) -> Names {
         Names(names.into())
     }
 }
 
-/// What a scenario's consumer is set to: what its settings say, and what follows from the rest of the scenario.
+/// Builds the config of a scenario's consumer from its settings and those that the rest of the scenario
+/// implies.
 pub fn consumer_config(
     given: &Settings,
     group: Option<&str>,
@@ -66,7 +66,8 @@ pub fn consumer_config(
     ConsumerConfig::parse(&settings)
 }
 
-/// The same for both sides of a program that copies in transactions: each setting goes to the side that knows it.
+/// Builds the producer and consumer configs of a transactional copier; each setting goes to the client that
+/// defines it.
 pub fn transactional_config(
     given: &Settings,
     name: &str,
@@ -86,7 +87,7 @@ pub fn transactional_config(
     Ok((producer, consumer_config(&settings, Some(group), false)?))
 }
 
-/// The partitions of a topic that are known.
+/// Returns the known partitions of a topic.
 fn partitions_of(metadata: &Metadata, topic: &Arc<str>) -> Vec<TopicPartition> {
     let count = metadata.topic_named(topic).map_or(0, |index| metadata.topic(index).partitions.len());
     (0..count as i32).map(|partition| TopicPartition { topic: topic.clone(), partition }).collect()

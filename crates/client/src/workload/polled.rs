@@ -1,4 +1,4 @@
-//! Making the values of messages, and recognising them again.
+//! Formatting message values, and parsing them in polled records.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -12,12 +12,13 @@ use super::Names;
 use crate::event::{ClientEvent, MessageId, Polled, PolledRecord, TopicPartition};
 use crate::io::Outputs;
 
-/// Fills what is missing to the wanted size.
+/// Byte that pads a value to the configured size.
 const PADDING: u8 = b' ';
-/// A consumer that keeps up seldom gets more records of a partition at once.
+/// Initial capacity for one partition's records of a poll; a consumer that keeps up rarely gets more.
 const USUAL_POLL: usize = 16;
 
-/// The key or the value of a producer's latest message: `kN` or `NAME-N`, padded. The next one mostly differs in one digit.
+/// Reusable buffer with the key or value of a producer's latest message: `kN` or `NAME-N`, padded. The next
+/// one usually differs in only one digit.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Numbered {
     bytes: Vec<u8>,
@@ -26,7 +27,7 @@ pub(super) struct Numbered {
 }
 
 impl Numbered {
-    /// That of a number. Prefix and size are the same in each call.
+    /// Returns the text for `number`. `prefix` and `size` must be the same in every call.
     #[inline]
     pub fn of(&mut self, prefix: [&str; 2], number: u64, size: usize) -> &[u8] {
         match self.bytes.get_mut(self.last_digit) {
@@ -47,7 +48,7 @@ impl Numbered {
     }
 }
 
-/// Appends a number's digits.
+/// Appends the decimal digits of a number.
 fn push_decimal(out: &mut Vec<u8>, mut number: u64) {
     let mut digits = [0; 20];
     let mut at = digits.len();
@@ -62,10 +63,11 @@ fn push_decimal(out: &mut Vec<u8>, mut number: u64) {
     out.extend_from_slice(&digits[at..]);
 }
 
-/// The message that a value is, if its form is `NAME-N` with one of the names.
+/// Parses a value of the form `NAME-N` with one of the given names. `likely` is the index of the name to try
+/// first.
 #[inline(always)]
 pub fn message_of(names: &Names, value: &[u8], likely: u32) -> Option<MessageId> {
-    // Consumers mostly read one producer's messages, one after the other.
+    // Consumers mostly read consecutive messages of one producer.
     match names.0.get(likely as usize).and_then(|name| number_of(name, value)) {
         Some(number) => Some(MessageId { client: likely, number }),
         None => message_of_any(names, value),
@@ -79,7 +81,7 @@ fn message_of_any(names: &Names, value: &[u8]) -> Option<MessageId> {
         .find_map(|(client, name)| Some(MessageId { client, number: number_of(name, value)? }))
 }
 
-/// The `N` of `NAME-N`.
+/// Parses the `N` of `NAME-N`.
 #[inline(always)]
 fn number_of(name: &str, value: &[u8]) -> Option<u32> {
     let (begin, [b'-', text @ ..]) = value.split_at_checked(name.len())? else { return None };
@@ -87,14 +89,15 @@ fn number_of(name: &str, value: &[u8]) -> Option<u32> {
     (same_name(begin, name.as_bytes()) && is_padding(&text[digits..])).then_some(number)
 }
 
-/// The number that a text begins with and how many digits it has, if they are fewer than eight: all at once, in a word.
+/// Parses a leading number of fewer than eight digits within one machine word (SWAR). Returns it and its
+/// digit count.
 #[inline(always)]
 fn short_number(text: &[u8; 8]) -> Option<(u32, usize)> {
     const EACH: u64 = u64::MAX / 0xff;
     let values = u64::from_le_bytes(*text) ^ (EACH * b'0' as u64);
     let above_nine = (values.wrapping_add(EACH * (0x80 - 10)) | values) & (EACH * 0x80);
     let digits @ 1..8 = above_nine.trailing_zeros() / 8 else { return None };
-    // With zeros before them, neighbours are joined: to two digits, to four, to eight.
+    // Shift in leading zeros, then combine adjacent lanes into two, four and eight digits.
     let ones = values << (64 - 8 * digits);
     let twos = (ones.wrapping_mul(10 << 8 | 1) >> 8) & 0x00ff_00ff_00ff_00ff;
     let fours = (twos.wrapping_mul(100 << 16 | 1) >> 16) & 0x0000_ffff_0000_ffff;
@@ -108,7 +111,7 @@ fn any_number(text: &[u8]) -> Option<(u32, usize)> {
     text[..digits].iter().try_fold(0, add).filter(|_| digits > 0).map(|number| (number, digits))
 }
 
-/// Compared in blocks, which takes many bytes at a time. The last one may overlap.
+/// Compares whole blocks at a time for speed; the last block may overlap the previous one.
 #[inline(always)]
 fn is_padding(text: &[u8]) -> bool {
     const BLOCK: [u8; 32] = [PADDING; 32];
@@ -118,7 +121,7 @@ fn is_padding(text: &[u8]) -> bool {
     }
 }
 
-/// Gathers what a poll returns into events.
+/// Collects the records of a poll into events.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Collector {
     names: Names,
@@ -132,7 +135,7 @@ impl Collector {
         Collector { names, ..Collector::default() }
     }
 
-    /// Takes a record. Those of one partition come together.
+    /// Adds a record. The records of one partition must be consecutive.
     #[inline(always)]
     pub fn take(&mut self, partition: &TopicPartition, record: &Record<'_>) {
         let same = |last: &TopicPartition| {
@@ -141,7 +144,7 @@ impl Collector {
         if !self.parts.last().is_some_and(|(last, _, _)| same(last)) {
             self.begin_part(partition);
         }
-        let (_, records, foreign) = self.parts.last_mut().expect("just pushed");
+        let (_, records, foreign) = self.parts.last_mut().expect("the record's partition was pushed above");
         let value = record.value.unwrap_or_default();
         let message = match message_of(&self.names, value, self.likely) {
             Some(message) => {
@@ -158,7 +161,7 @@ impl Collector {
         self.parts.push((partition.clone(), Vec::with_capacity(USUAL_POLL), Vec::new()));
     }
 
-    /// Tells what the poll returned. When the application has processed all of it.
+    /// Emits the events of the poll. Returns the time at which the application has processed all its records.
     pub fn tell(&mut self, now: Instant, per_record: Nanos, out: &mut Outputs) -> Instant {
         self.polls += 1;
         let mut from = now;
@@ -174,7 +177,7 @@ impl Collector {
     }
 }
 
-/// Keeps a value that no producer of the scenario has made.
+/// Stores a value that no producer of the scenario has sent.
 #[cold]
 fn keep_foreign(foreign: &mut Vec<Bytes>, value: &[u8]) -> MessageId {
     foreign.push(Bytes::copy_from_slice(value));

@@ -17,34 +17,32 @@ use crate::mutant::Mutants;
 use crate::net::sooner;
 use crate::producer::{NewRecord, Producer, SendError};
 
-/// Messages that become due within one of these are made together, at its end: an application's thread that sleeps
-/// and then catches up. Slower producers make each message when it is due.
+/// Messages that become due within one tick are sent together at its end, like an application thread that
+/// sleeps and then catches up. Slower producers send each message when it is due.
 const TICK: Nanos = Nanos::from_millis(5);
 
-/// What a scenario says about a producer.
+/// Configuration of a scenario's producer.
 #[derive(Clone, Debug)]
 pub struct ProducerSpec {
     /// The client's name, also its `client.id`: values are `NAME-0`, `NAME-1`, ….
     pub name: Arc<str>,
-    /// Where to begin.
+    /// Bootstrap servers.
     pub bootstrap: Vec<Endpoint>,
-    /// The topic.
     pub topic: Arc<str>,
-    /// How fast.
     pub rate: Rate,
-    /// How many messages over all incarnations; then it flushes and idles.
+    /// Total number of messages across all incarnations; after that the producer flushes and idles.
     pub count: Option<u64>,
-    /// How many distinct keys, 0 for none.
+    /// Number of distinct keys; 0 for no keys.
     pub keys: u32,
-    /// The size of a value, in bytes; longer if the text is.
+    /// Size of a value in bytes, unless its text is longer.
     pub size: usize,
-    /// The partition, if not chosen by the partitioner.
+    /// `None` leaves the choice to the partitioner.
     pub partition: Option<i32>,
-    /// The number of the first message: after a restart, one above the last that was made.
+    /// Number of the first message; after a restart, one more than the last one sent.
     pub first_message: u64,
     /// Kafka's settings, by name.
     pub config: Settings,
-    /// Bugs that are switched on.
+    /// Enabled mutants.
     pub mutants: Mutants,
 }
 
@@ -55,11 +53,11 @@ pub struct ProducerClient {
     producer: Producer,
     topic: Option<TopicIndex>,
     start: Instant,
-    /// Messages made in this incarnation; one that the producer has not taken yet counts.
+    /// Messages created in this incarnation, including one that is blocked in `send`.
     made: u64,
-    /// When the next one is due; `None` when all are made.
+    /// Time at which the next message is due; `None` after the last one.
     due: Option<Instant>,
-    /// When the message that the producer has not taken yet was made: `send` blocks.
+    /// Creation time of the message that is blocked in `send`.
     blocked_since: Option<Instant>,
     stopping: bool,
     exited: bool,
@@ -69,9 +67,9 @@ pub struct ProducerClient {
 }
 
 impl ProducerClient {
-    /// A producer that waits for [`Input::Start`].
+    /// Creates a producer that waits for [`Input::Start`].
     pub fn new(spec: ProducerSpec, rng: Rng) -> Result<ProducerClient, ConfigError> {
-        assert!(spec.rate.per > Nanos::ZERO, "a rate is per some time");
+        assert!(spec.rate.per > Nanos::ZERO, "the period of a rate is not zero");
         let mut config = ProducerConfig::parse(&spec.config)?;
         config.common.mutants = spec.mutants;
         let producer = Producer::new(config, &spec.name, spec.bootstrap.clone(), rng);
@@ -91,7 +89,7 @@ impl ProducerClient {
         })
     }
 
-    /// Takes one input.
+    /// Handles one input.
     pub fn handle(&mut self, now: Now, input: Input, codecs: &dyn Codecs, out: &mut Outputs) {
         if self.exited {
             return;
@@ -117,22 +115,22 @@ impl ProducerClient {
         self.deadline = self.next_deadline();
     }
 
-    /// When it wants [`Input::Timer`].
+    /// Returns the time at which the client needs [`Input::Timer`].
     pub fn deadline(&self) -> Option<Instant> {
         self.deadline
     }
 
-    /// The producer, for who looks at it.
+    /// Returns the underlying producer.
     pub fn producer(&self) -> &Producer {
         &self.producer
     }
 
-    /// The number of the next message that it will make: what a process that takes its place begins with.
+    /// Returns the number of the next message, which is where a restarted process continues.
     pub fn next_message(&self) -> u64 {
         self.spec.first_message + self.made
     }
 
-    /// `flush` and `close`: what was handed over is sent, a `send` that blocks gives up.
+    /// `flush` and `close`: submitted records are sent, and a blocked `send` fails.
     fn stop(&mut self) {
         self.stopping = true;
         self.producer.begin_close();
@@ -181,14 +179,14 @@ impl ProducerClient {
         }
     }
 
-    /// When the next message is due; `None` when all are made.
+    /// Returns the time at which the next message is due; `None` after the last one.
     fn next_due(&self) -> Option<Instant> {
         let left = self.spec.count.is_none_or(|count| self.next_message() < count);
         if !left || self.spec.rate.messages == 0 {
             return None;
         }
         let Rate { messages, per } = self.spec.rate;
-        // The product leaves 64 bits only after billions of messages, and dividing more than that takes long.
+        // The product overflows 64 bits only after billions of messages, and 128-bit division is slow.
         let after = match self.made.checked_mul(per.0) {
             Some(product) => product / messages,
             None => {
@@ -208,7 +206,7 @@ impl ProducerClient {
         sooner(due, self.producer.next_deadline())
     }
 
-    /// When a message is made that is due then.
+    /// Rounds a due time up to the tick at which the message is sent.
     fn tick_of(&self, due: Instant) -> Instant {
         let interval = self.spec.rate.per.0 / self.spec.rate.messages.max(1);
         if interval >= TICK.0 {

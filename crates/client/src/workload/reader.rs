@@ -1,4 +1,4 @@
-//! A reader in assign mode that reads topics from their start to what their end was, and exits.
+//! A reader in assign mode that reads topics from the start to the end offsets it finds, then exits.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -16,22 +16,22 @@ use crate::consumer::{Consumer, StartAt};
 use crate::event::{ClientEvent, TopicPartition};
 use crate::io::{Input, Output, Outputs};
 
-/// What a reader reads.
+/// Configuration of a reader.
 #[derive(Clone, Debug)]
 pub struct ReaderSpec {
     /// The client's name, also its `client.id`.
     pub name: Arc<str>,
-    /// Where to begin.
+    /// Bootstrap servers.
     pub bootstrap: Vec<Endpoint>,
     /// The topics, all partitions of which are read.
     pub topics: Vec<Arc<str>>,
-    /// The producers whose messages it may meet.
+    /// Producers whose messages the reader may read.
     pub names: Names,
-    /// Kafka's consumer settings, by name; `isolation.level` is read_committed unless given.
+    /// Kafka's consumer settings, by name; `isolation.level` defaults to read_committed.
     pub config: Settings,
 }
 
-/// A reader; exits with 0 when it has everything, with 1 when its consumer fails.
+/// A reader. Exits with 0 when it has read everything, and with 1 if its consumer fails.
 #[derive(Clone)]
 pub struct ReaderClient {
     spec: ReaderSpec,
@@ -39,9 +39,9 @@ pub struct ReaderClient {
     collector: Collector,
     /// The topics whose partitions are not known yet.
     unknown: Vec<Arc<str>>,
-    /// The partitions that are not read to their end yet, and their end once it is known.
+    /// Partitions not yet read to their end, with the end offset once it is known.
     left: SortedMap<TopicPartition, Option<i64>>,
-    /// The end of some partition has been known.
+    /// True once any end offset has been received.
     any_end: bool,
     started: bool,
     exited: bool,
@@ -49,7 +49,7 @@ pub struct ReaderClient {
 }
 
 impl ReaderClient {
-    /// A reader that waits for [`Input::Start`].
+    /// Creates a reader that waits for [`Input::Start`].
     pub fn new(spec: ReaderSpec, rng: Rng) -> Result<ReaderClient, ConfigError> {
         let mut settings = spec.config.clone();
         settings.entry("isolation.level".into()).or_insert_with(|| "read_committed".into());
@@ -68,7 +68,7 @@ impl ReaderClient {
         })
     }
 
-    /// Takes one input.
+    /// Handles one input.
     pub fn handle(&mut self, now: Now, input: Input, codecs: &dyn Codecs, out: &mut Outputs) {
         if self.exited {
             return;
@@ -101,12 +101,12 @@ impl ReaderClient {
         self.deadline = if self.exited { None } else { self.consumer.next_deadline() };
     }
 
-    /// When it wants [`Input::Timer`].
+    /// Returns the time at which the client needs [`Input::Timer`].
     pub fn deadline(&self) -> Option<Instant> {
         self.deadline
     }
 
-    /// The partitions that it has not read to their end, and what their end is, if it is known: what it waits for.
+    /// Returns the partitions not yet read to their end, with their end offsets if known.
     pub fn left(&self) -> impl Iterator<Item = (&TopicPartition, Option<i64>)> {
         self.left.iter().map(|(partition, end)| (partition, *end))
     }
@@ -131,7 +131,7 @@ impl ReaderClient {
         }
     }
 
-    /// Whether it goes on.
+    /// Polls all buffered records. Returns false if the consumer has failed.
     fn read(&mut self, now: Now, codecs: &dyn Codecs, out: &mut Outputs) -> bool {
         while self.consumer.has_records() {
             let collector = &mut self.collector;

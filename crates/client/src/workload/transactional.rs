@@ -1,10 +1,10 @@
 //! A scenario's program that consumes, transforms and produces in transactions (KIP-447).
 //!
-//! It reads a topic as a member of a group, read_committed, and writes what it read to another topic: so many records,
-//! with the offsets behind them, in each transaction. Whatever dies, each record is in the other topic exactly once for
-//! who reads committed transactions. After an error that a transaction does not survive it aborts and does the same
-//! records again, without those of partitions that the group has given to somebody else meanwhile; after one that its
-//! producer does not survive it ends.
+//! The program reads a topic as a read_committed group member and copies the records to another topic. Each
+//! transaction holds a fixed number of records and the offsets after them. Whatever crashes, a read_committed
+//! consumer sees each record exactly once in the output topic. After an abortable error, the program aborts
+//! and repeats the same records, except those of partitions that were revoked meanwhile. After a fatal
+//! producer error it exits.
 
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;
@@ -30,39 +30,39 @@ use crate::mutant::Mutants;
 use crate::net::sooner;
 use crate::producer::{NewRecord, Producer, SendError};
 
-/// How long a poll waits for more records (`poll(Duration.ofMillis(200))`).
+/// Time that a poll waits for more records (`poll(Duration.ofMillis(200))`).
 const POLL: Nanos = Nanos::from_millis(200);
 
-/// What a scenario says about such a program.
+/// Configuration of a scenario's transactional copier.
 #[derive(Clone, Debug)]
 pub struct TransactionalSpec {
     /// The client's name, also its `client.id`, and its `transactional.id` unless its settings give another.
     pub name: Arc<str>,
-    /// Where to begin.
+    /// Bootstrap servers.
     pub bootstrap: Vec<Endpoint>,
-    /// Reads this topic.
+    /// Input topic.
     pub from: Arc<str>,
-    /// Writes this topic.
+    /// Output topic.
     pub to: Arc<str>,
-    /// As a member of this group.
+    /// Consumer group.
     pub group: Arc<str>,
-    /// The most records of a transaction, at least 1.
+    /// Maximum number of records per transaction; at least 1.
     pub transaction_size: u32,
-    /// Every so-manieth transaction is aborted; 0: none.
+    /// Every n-th transaction is aborted on purpose; 0 for none.
     pub abort_every: u32,
-    /// The time that the application takes for each record.
+    /// Processing time per record.
     pub processing: Nanos,
-    /// The number of the first record that it writes, and of its first transaction: where an earlier process ended.
+    /// Numbers of the first output record and the first transaction, which continue those of an earlier
+    /// process.
     pub first: (u64, u64),
-    /// The producers whose messages it may meet.
+    /// Producers whose messages the program may read.
     pub names: Names,
-    /// Kafka's settings, by name: each goes to the side that knows it.
+    /// Kafka's settings, by name; each goes to the client that defines it.
     pub config: Settings,
-    /// Bugs that are switched on.
+    /// Enabled mutants.
     pub mutants: Mutants,
 }
 
-/// A record that was read.
 #[derive(Clone, Debug)]
 struct Source {
     partition: TopicPartition,
@@ -72,16 +72,16 @@ struct Source {
     message: MessageId,
 }
 
-/// What the application's thread is in.
+/// Current activity of the application thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Doing {
     /// `initTransactions`.
     Initializing,
-    /// `poll`, until then if there is something already.
+    /// In `poll`; `until` limits the wait once some records are buffered.
     Polling { until: Option<Instant> },
-    /// Works on a record of the batch, until then.
+    /// Processing a record of the batch until `until`.
     Working { record: usize, until: Instant },
-    /// `flush`, before an abort on purpose.
+    /// `flush`, before a deliberate abort.
     Flushing,
     /// `sendOffsetsToTransaction`.
     SendingOffsets,
@@ -102,16 +102,15 @@ pub struct TransactionalClient {
     consumer: Consumer,
     to: Option<TopicIndex>,
     doing: Doing,
-    /// What was read and is in no transaction yet.
+    /// Records that were read but are not in a transaction yet.
     buffer: VecDeque<Source>,
-    /// What is in the transaction.
+    /// Records of the current transaction.
     batch: Vec<Source>,
-    /// What the group took away since the transaction began.
+    /// Partitions revoked since the transaction started.
     taken: SortedSet<TopicPartition>,
-    /// The number of the first record of the transaction, and how many were handed over.
+    /// Number of the transaction's first record, and the count of records submitted so far.
     first: u64,
     sent: u64,
-    /// The number of the transaction.
     transaction: u64,
     polls: u64,
     stop_asked: bool,
@@ -120,18 +119,18 @@ pub struct TransactionalClient {
 }
 
 impl TransactionalClient {
-    /// Returns the consumer with which it reads.
+    /// Returns the consumer of the input topic.
     pub fn consumer(&self) -> &Consumer {
         &self.consumer
     }
 
-    /// A program that waits for [`Input::Start`].
+    /// Creates a program that waits for [`Input::Start`].
     pub fn new(spec: TransactionalSpec, mut rng: Rng) -> Result<TransactionalClient, ConfigError> {
         let (mut producer_config, mut consumer_config) =
             transactional_config(&spec.config, &spec.name, &spec.group, spec.transaction_size)?;
         producer_config.common.mutants = spec.mutants;
         consumer_config.common.mutants = spec.mutants;
-        let id = producer_config.transactional_id.clone().expect("it has one");
+        let id = producer_config.transactional_id.clone().expect("transactional_config sets a transactional.id");
         let own = fork(&mut rng);
         let consumer = Consumer::new(consumer_config, &spec.name, spec.bootstrap.clone(), own);
         let producer = Producer::new(producer_config, &spec.name, spec.bootstrap.clone(), rng);
@@ -155,7 +154,7 @@ impl TransactionalClient {
         })
     }
 
-    /// Takes one input.
+    /// Handles one input.
     pub fn handle(&mut self, now: Now, input: Input, codecs: &dyn Codecs, out: &mut Outputs) {
         if self.exit.is_some() {
             return;
@@ -189,7 +188,7 @@ impl TransactionalClient {
                     Doing::Working { until, .. } => Some(until).filter(|until| *until > now.mono),
                     _ => None,
                 };
-                // There is no consumer before its producer has an id.
+                // The consumer starts only after the producer has an id.
                 let initializing = doing == Doing::Initializing;
                 let reads = self.consumer.next_deadline().filter(|_| !initializing);
                 sooner(own, sooner(self.producer.next_deadline(), reads))
@@ -197,12 +196,12 @@ impl TransactionalClient {
         };
     }
 
-    /// When it wants [`Input::Timer`].
+    /// Returns the time at which the client needs [`Input::Timer`].
     pub fn deadline(&self) -> Option<Instant> {
         self.deadline
     }
 
-    /// Whether driving the clients has brought what the application waits for.
+    /// Returns true if driving the clients has produced what the application is waiting for.
     fn can_go_on(&self) -> bool {
         match self.doing {
             Doing::Polling { .. } => self.consumer.has_records(),
@@ -213,7 +212,7 @@ impl TransactionalClient {
         }
     }
 
-    /// One step of the application's thread; whether it came further.
+    /// Runs one step of the application thread. Returns true if it made progress.
     fn work(&mut self, now: Now, codecs: &dyn Codecs, out: &mut Outputs) -> bool {
         match self.doing {
             Doing::Initializing => match self.producer.take_transaction_result() {
@@ -293,7 +292,8 @@ impl TransactionalClient {
         if self.stop_asked {
             return self.close(now, out);
         }
-        // With whatever is left to do: without a poll it would never hear that its group went on without it.
+        // Poll even with a full buffer; otherwise the member would never notice that it was removed from the
+        // group.
         self.consumer.begin_poll(now, out);
         self.forget_given_up();
         let size = self.spec.transaction_size.max(1) as usize;
@@ -339,7 +339,7 @@ impl TransactionalClient {
         }
     }
 
-    /// What the group took away is somebody else's work now.
+    /// Drops buffered records of revoked partitions, which another member now processes.
     fn forget_given_up(&mut self) {
         let given_up = self.consumer.take_given_up();
         if !given_up.is_empty() {
@@ -348,7 +348,7 @@ impl TransactionalClient {
                 self.taken.extend(given_up);
             }
             if self.buffer.is_empty() && matches!(self.doing, Doing::Polling { .. }) {
-                // There is nothing left for which it would wait for more.
+                // The buffer is empty, so the poll timeout no longer applies.
                 self.doing = Doing::Polling { until: None };
             }
         }
@@ -372,7 +372,7 @@ impl TransactionalClient {
         true
     }
 
-    /// Hands over the record that is done, and those that are done at once.
+    /// Submits the processed record, and any following ones whose processing has also finished.
     fn transform(&mut self, now: Now, from: usize, until: Instant, out: &mut Outputs) -> bool {
         let began = Instant(until.0.saturating_sub(self.spec.processing.0));
         let (mut record, mut due) = (from, until);
@@ -382,7 +382,7 @@ impl TransactionalClient {
                 Err(SendError::Blocked) => break,
                 Err(SendError::Refused(error)) => {
                     self.tell_processed(from..record, began, out);
-                    // The next transaction would be refused the same record, and in no time.
+                    // The next transaction would fail on the same record, in a busy loop.
                     if matches!(error.code, ErrorCode::MESSAGE_TOO_LARGE | ErrorCode::INVALID_TOPIC_EXCEPTION)
                     {
                         return self.fail(&error, Some(TransactionEnd::Aborted), out);
@@ -411,7 +411,7 @@ impl TransactionalClient {
         let committed = |(at, offset)| {
             (at, OffsetAndMetadata { offset, leader_epoch: None, metadata: Default::default() })
         };
-        let group = self.consumer.group_metadata().expect("it is a member of a group");
+        let group = self.consumer.group_metadata().expect("transactional_config sets a group.id");
         self.producer.send_offsets(now.mono, group, offsets.into_iter().map(committed).collect());
         self.doing = Doing::SendingOffsets;
         true
@@ -432,11 +432,11 @@ impl TransactionalClient {
             headers: &[],
             made: Made { number: self.first + self.sent, at: now.mono },
         };
-        let to = self.to.expect("it has started");
+        let to = self.to.expect("the output topic is registered on Input::Start");
         self.producer.send(now, to, &new, out)
     }
 
-    /// Records of the batch were read and are processed by now.
+    /// Emits the events for records of the batch that have now been processed.
     fn tell_processed(&mut self, records: core::ops::Range<usize>, mut began: Instant, out: &mut Outputs) {
         if records.is_empty() {
             return;
@@ -463,7 +463,7 @@ impl TransactionalClient {
         true
     }
 
-    /// After an error: the transaction is aborted if that helps.
+    /// Aborts the transaction after an abortable error, and exits after any other.
     fn abort_or_fail(
         &mut self,
         now: Now,
@@ -489,7 +489,7 @@ impl TransactionalClient {
         });
     }
 
-    // --- the end
+    // --- shutdown
 
     fn close(&mut self, now: Now, out: &mut Outputs) -> bool {
         self.producer.begin_close();
@@ -498,7 +498,7 @@ impl TransactionalClient {
         true
     }
 
-    /// An exception that only another process can help.
+    /// Exits after a fatal exception.
     fn fail(&mut self, error: &ClientError, end: Option<TransactionEnd>, out: &mut Outputs) -> bool {
         if let Some(end) = end {
             self.tell_end(end, out);

@@ -1,5 +1,5 @@
-//! What a scenario's producer and consumer allocate over their life, against the scripted cluster of the crate's tests:
-//! for the benchmark and the test of that. Only what `Process::handle` allocates counts, with every event told.
+//! Counts the allocations of a scenario's producer and consumer against the crate's scripted test cluster,
+//! for the benchmark and the test. Only allocations within `Process::handle` count, with all events enabled.
 
 #[allow(dead_code, reason = "the crate's tests use all of it")]
 #[path = "../../src/testing/mod.rs"]
@@ -33,12 +33,12 @@ impl Machine for Counted {
     }
 }
 
-/// What a client allocated, and in how many batches or polls its records came.
+/// Allocations of a client, and the number of batches or polls that held its records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Life {
-    /// From its start to the end of its work, handshake and metadata included.
+    /// From the start to the end of the work, including handshake and metadata.
     pub allocations: u64,
-    /// Batches that were acknowledged, or polls.
+    /// Number of acknowledged batches, or of polls.
     pub parts: u64,
 }
 
@@ -50,7 +50,7 @@ fn live(fake: &mut Fake, process: Process, is_part: fn(&ClientEvent) -> bool) ->
     Life { allocations: counted.allocations, parts }
 }
 
-/// A producer of so many records, which are all due at once.
+/// Measures a producer of `records` records that are all due at once.
 pub fn produce(records: u64, batch_size: &str) -> Life {
     let spec = ProducerSpec {
         name: "shop".into(),
@@ -66,14 +66,14 @@ pub fn produce(records: u64, batch_size: &str) -> Life {
         mutants: Mutants::NONE,
     };
     let mut fake = Fake::new(1, 1);
-    let process = Process::Producer(Box::new(ProducerClient::new(spec, rng(1)).expect("it is right")));
+    let process = Process::Producer(Box::new(ProducerClient::new(spec, rng(1)).expect("the producer settings are valid")));
     let life = live(&mut fake, process, |event| matches!(event, ClientEvent::BatchAcked { .. }));
     assert_eq!(fake.acked().len() as u64, records);
     assert!(fake.count(ApiKey::Produce) as u64 <= life.parts);
     life
 }
 
-/// A consumer of so many records, which are one batch.
+/// Measures a consumer of `records` records in one batch.
 pub fn consume(records: u64, max_poll_records: &str) -> Life {
     let partition = TopicPartition { topic: topic(), partition: 0 };
     let spec = ConsumerSpec {
@@ -90,7 +90,7 @@ pub fn consume(records: u64, max_poll_records: &str) -> Life {
     let mut fake = Fake::new(1, 1);
     let values: Vec<String> = (0..records).map(|n| format!("shop-{n}")).collect();
     fake.produce(0, &values.iter().map(String::as_str).collect::<Vec<_>>());
-    let process = Process::Consumer(Box::new(ConsumerClient::new(spec, rng(1)).expect("it is right")));
+    let process = Process::Consumer(Box::new(ConsumerClient::new(spec, rng(1)).expect("the consumer settings are valid")));
     let life = live(&mut fake, process, |event| matches!(event, ClientEvent::Polled(_)));
     assert_eq!(fake.polled(0).len() as u64, records);
     life

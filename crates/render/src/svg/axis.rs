@@ -1,21 +1,22 @@
-//! An elastic axis, as the page has it. The decisive half second of a run of a minute would be a sliver on a linear axis.
-//! So the stretches between turning points get a width by how much happens in them, and true time is drawn beneath.
+//! An elastic axis, as on the page. On a linear axis, the decisive half second of a one-minute run would be a
+//! sliver. Each interval between turning points therefore gets a width according to how much happens in it,
+//! and linear time is drawn below.
 
-/// What an axis is made from.
+/// Parameters of an elastic axis.
 pub struct Elastic<'a> {
     pub from: i64,
     pub to: i64,
     /// Turning points, in any order.
     pub turns: Vec<i64>,
-    /// More turning points than this would leave no room for any of them.
+    /// Maximum number of turning points; more would leave no room for any of them.
     pub most: usize,
-    /// A length that is short for a person: longer stretches get more room, but not in proportion.
+    /// A length that counts as short. Longer intervals get more room, but only logarithmically.
     pub short: f64,
-    /// How interesting the stretch between two values is.
+    /// Returns the relative importance of the interval between two values.
     pub weight: &'a dyn Fn(i64, i64) -> f64,
 }
 
-/// Leads values to places: 0 is the left end and 1 the right one.
+/// Maps values to positions, from 0 at the left end to 1 at the right end.
 #[derive(Clone, Debug)]
 pub struct Axis {
     /// The values at which the scale changes, both ends included.
@@ -38,7 +39,7 @@ impl Axis {
         Axis { knots, places }
     }
 
-    /// Where a value lies.
+    /// Returns the position of a value.
     pub fn place(&self, value: i64) -> f64 {
         let next = self.knots.partition_point(|knot| *knot <= value).clamp(1, self.knots.len() - 1);
         let (from, to) = (self.knots[next - 1], self.knots[next]);
@@ -46,14 +47,15 @@ impl Axis {
         self.places[next - 1] + share * (self.places[next] - self.places[next - 1])
     }
 
-    /// Where it lies on an axis that is not elastic.
+    /// Returns the position that a value would have on a linear axis.
     pub fn true_place(&self, value: i64) -> f64 {
         let (from, to) = (self.knots[0], self.knots[self.knots.len() - 1]);
         (value - from) as f64 / (to - from) as f64
     }
 }
 
-/// The turning points inside the axis. While there are too many, the one goes that is nearest to its neighbours.
+/// Returns the turning points inside the axis. While there are too many, drops the one closest to a
+/// neighbour.
 fn chosen(Elastic { from, to, turns, most, .. }: &Elastic<'_>) -> Vec<i64> {
     let near = (to - from) / 2000;
     let mut turns = turns.clone();
@@ -70,7 +72,7 @@ fn chosen(Elastic { from, to, turns, most, .. }: &Elastic<'_>) -> Vec<i64> {
             let after = chosen.get(place + 1).unwrap_or(to);
             (chosen[place] - before).min(after - chosen[place])
         };
-        let least = (0..chosen.len()).min_by_key(|place| gap(*place)).expect("there are some");
+        let least = (0..chosen.len()).min_by_key(|place| gap(*place)).expect("the loop condition guarantees at least one turning point");
         chosen.remove(least);
     }
     chosen

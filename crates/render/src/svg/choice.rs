@@ -1,4 +1,4 @@
-//! Which picture shows best what a run is about, and at which moment: the same rules as in the page.
+//! Chooses the most informative picture of a run and the time to show, by the same rules as the page.
 
 use broker_core::event::ChangeReason;
 use reports::{Verdict, ViolationReport};
@@ -10,24 +10,24 @@ use super::run::{Commit, Life, Partition, Run};
 use super::spans::Micros;
 use super::waits::{Curve, QUEUE};
 
-/// What is drawn of a partition.
+/// The kind of picture of a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// Who is in sync, over time.
+    /// The ISR over time.
     Isr,
-    /// What lies in the logs, at a moment.
+    /// The contents of the replicas' logs at one time.
     Logs,
 }
 
-/// What a picture is about.
+/// The subject of a picture.
 #[derive(Clone, Copy, Debug)]
 pub enum Subject<'a> {
     Partition(&'a Partition, Kind),
-    /// Who reads which partition, over time.
+    /// A group's partition assignments over time.
     Group(&'a Group),
 }
 
-/// Something that a checker found.
+/// A violation, with its time in the film.
 #[derive(Clone, Copy, Debug)]
 pub struct Found<'a> {
     pub at: Micros,
@@ -37,7 +37,7 @@ pub struct Found<'a> {
 }
 
 impl Run<'_> {
-    /// What was found on a partition.
+    /// Returns the violations on a partition.
     pub fn found(&self, partition: &Partition) -> Vec<Found<'_>> {
         self.found_where(|found| found.subject == partition.name)
     }
@@ -53,7 +53,7 @@ impl Run<'_> {
         .collect()
     }
 
-    /// When a checker found something: to the microsecond, if the facts say so.
+    /// Returns the time of a violation, to the microsecond if the film recorded it.
     fn found_at(&self, place: usize) -> Micros {
         let told = |told: &Told| matches!(told, Told::Violation { number } if *number == place);
         let fact = self.film.facts.iter().find(|fact| told(&fact.told));
@@ -61,12 +61,12 @@ impl Run<'_> {
         fact.map_or((seconds * 1e6) as Micros, |fact| self.micros(fact.at)).min(self.end)
     }
 
-    /// When something was cut off a partition's logs last.
+    /// Returns the time of the last truncation of any replica of the partition.
     fn last_cut(&self, partition: &Partition) -> Option<Micros> {
         partition.brokers.iter().filter_map(|broker| self.log(partition, *broker).last_cut()).max()
     }
 
-    /// How much a picture tells.
+    /// Scores how informative a picture is.
     fn drama(&self, partition: &Partition, kind: Kind) -> f64 {
         let found = !self.found(partition).is_empty();
         if kind == Kind::Logs {
@@ -87,7 +87,7 @@ impl Run<'_> {
             + messages / (messages + 1e4)
     }
 
-    /// The picture with most to tell; of several, the first one.
+    /// Returns the picture with the highest score, the first one in case of a tie.
     pub fn best(&self) -> Option<Subject<'_>> {
         let of = |kind| self.partitions.iter().map(move |partition| Subject::Partition(partition, kind));
         let pictures = of(Kind::Isr).chain(of(Kind::Logs)).chain(self.groups.iter().map(Subject::Group));
@@ -104,7 +104,7 @@ impl Run<'_> {
         best.map(|(_, picture)| picture)
     }
 
-    /// The moment of a picture: where the run failed, or its turning point.
+    /// Returns the default time of a picture: the failure of the run, or its turning point.
     pub fn opening(&self, partition: &Partition, kind: Kind) -> Micros {
         let found = self.found(partition);
         if let Some(broken) = found.iter().find(|found| found.promised) {
@@ -122,8 +122,8 @@ impl Run<'_> {
         turn.or(found).or_else(|| peak().filter(|_| kind == Kind::Isr)).unwrap_or(self.end)
     }
 
-    /// When the run failed: when something was found first, wherever that was, or at its end. What was promised counts
-    /// before the rest.
+    /// Returns the time at which the run failed: that of the first violation on any subject, or the end of
+    /// the run. Violations of a guarantee take precedence.
     pub fn failure(&self) -> Micros {
         let all = &self.report.violations;
         let first = all.iter().position(|found| found.promised).or((!all.is_empty()).then_some(0));
@@ -131,9 +131,10 @@ impl Run<'_> {
         first.map_or(self.end, |first| self.found_at(first))
     }
 
-    /// When the ribbon of a partition changes its shape for a reason that people ask about.
+    /// Returns the time of the most notable change of a partition's ISR.
     fn isr_turn(&self, partition: &Partition) -> Option<Micros> {
-        // Who was out from the start is no news. A leader that leaves the ISR is, and so is a partition without one.
+        // A replica that was out from the start is not notable. A leader that leaves the ISR is, and so is a
+        // partition without a leader.
         let moved = partition.history.windows(2).find(|pair| {
             let leader = pair[0].value.leader;
             pair[1].from > 0
@@ -150,13 +151,13 @@ impl Run<'_> {
         preferred_election(partition).or(moved).or(shrunk.map(|span| span.from)).or(dies)
     }
 
-    /// The messages that were sent to a partition.
+    /// Returns the messages that were sent to a partition.
     pub fn messages(&self, partition: &Partition) -> impl Iterator<Item = &Message> {
         let place = partition.place;
         self.film.messages.values().flatten().filter(move |message| message.partition == Some(place))
     }
 
-    /// The clients that write to a partition's topic, those with the longest queue first.
+    /// Returns the producers of a partition's topic, those with the longest queue first.
     pub fn writers(&self, partition: &Partition) -> Vec<Writer<'_>> {
         let mut writers: Vec<Writer<'_>> = Vec::new();
         for (proc, messages) in &self.film.messages {
@@ -171,15 +172,15 @@ impl Run<'_> {
         writers
     }
 
-    /// How many messages of a producer wait for an answer.
+    /// Returns the number of a producer's messages that are awaiting a response, over time.
     fn waiting(&self, messages: &[Message]) -> Curve {
         let time = |at: u64| self.micros(sim::world::SimTime(at));
         let made = messages.iter().map(|message| time(message.made)).collect();
         Curve::new(made, messages.iter().filter_map(|message| message.answered.map(time)).collect())
     }
 
-    /// How many acknowledged messages of a partition are gone at a moment: they are since the broker that leads does not have
-    /// them.
+    /// Returns the number of acknowledged messages of a partition that are lost at `at`. A message is lost
+    /// from the time at which the leader does not have it.
     pub fn gone(&self, partition: &Partition, at: Micros) -> usize {
         let lost = self.messages(partition).filter(|message| message.fate == Fate::Lost);
         let found =
@@ -199,13 +200,13 @@ impl Run<'_> {
     }
 }
 
-/// When leadership went back to where it was at first.
+/// Returns the time of the last preferred leader election.
 fn preferred_election(partition: &Partition) -> Option<Micros> {
     let elected = |commit: &&Commit| commit.at > 0 && commit.reason == ChangeReason::PreferredElection;
     partition.commits.iter().rfind(elected).map(|commit| commit.at)
 }
 
-/// A process that writes, and what it waits for.
+/// A producer, its messages, and the length of its queue over time.
 pub struct Writer<'a> {
     pub name: &'a str,
     pub messages: &'a [Message],

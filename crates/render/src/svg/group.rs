@@ -1,4 +1,5 @@
-//! A group over time: who reads which partition, when nobody does, and what nobody has read yet.
+//! A consumer group over time: the owner of each partition, the periods without a reader, and the unread
+//! messages.
 
 use std::sync::Arc;
 
@@ -13,16 +14,17 @@ use super::run::{Life, Run, life_of};
 use super::spans::{self, Micros, Span};
 use super::waits::Curve;
 
-/// More unread messages than this are no ordinary lag.
+/// More unread messages than this are an abnormal lag.
 pub const MANY: i64 = 100;
 
-/// Who has a partition, and whether it reads it.
+/// The member that a partition is assigned to, and whether it is reading.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Owner {
     pub name: Option<Arc<str>>,
-    /// What the owner does.
+    /// The state of the owner's process.
     pub life: Life,
-    /// Nobody reads though somebody should: before the first members and after the last ones, that is no alarm.
+    /// True if the partition should have a reader but has none. False before the first member joins and after
+    /// the last one leaves.
     pub idle: bool,
 }
 
@@ -35,7 +37,7 @@ impl Owner {
 /// A partition that a group reads.
 #[derive(Clone, Debug)]
 pub struct Row {
-    /// `purchases-0`
+    /// The partition's name, such as `purchases-0`.
     pub name: String,
     pub number: i32,
     pub owners: Vec<Span<Owner>>,
@@ -47,16 +49,16 @@ pub struct Group {
     pub name: Arc<str>,
     pub members: Vec<Arc<str>>,
     pub rows: Vec<Row>,
-    /// What the coordinator calls its state.
+    /// The coordinator's group state over time.
     pub states: Vec<Span<&'static str>>,
-    /// Messages that are acknowledged, and that no member has got.
+    /// Acknowledged messages that no member has received yet.
     pub unread: Curve,
 }
 
-/// Which member has which partition, by their places in the film.
+/// Member name by the partition's index in the film.
 type Shares = SortedMap<u32, Arc<str>>;
 
-/// The groups in which somebody had a partition at some time.
+/// Returns the groups that had an assignment at some time.
 pub fn groups(film: &Film, end: Micros, micros: &dyn Fn(SimTime) -> Micros) -> Vec<Group> {
     film.groups.iter().filter_map(|name| Group::new(film, name, end, micros)).collect()
 }
@@ -104,14 +106,14 @@ impl Group {
         })
     }
 
-    /// When a partition had no owner or a dead one, though somebody should have read it: the longest time.
+    /// Returns the longest period in which a partition had no live owner although it should have been read.
     fn longest_idle(&self) -> Option<&Span<Owner>> {
         let idle = self.rows.iter().flat_map(|row| &row.owners).filter(|span| span.value.idle);
-        // Of several, the first one.
+        // The first one in case of a tie.
         idle.min_by_key(|span| span.from - span.to)
     }
 
-    /// How much its picture tells.
+    /// Scores how informative the group's picture is.
     pub fn drama(&self, found: bool) -> f64 {
         match self.longest_idle() {
             _ if found => 12.0,
@@ -120,7 +122,8 @@ impl Group {
         }
     }
 
-    /// The end of the longest time in which nobody reads. Without one, when most messages wait, or when somebody began last.
+    /// Returns the end of the longest idle period. Without one, returns the peak of unread messages or the
+    /// time at which the last reader started.
     pub fn turn(&self, run: &Run<'_>) -> Option<Micros> {
         if let Some(idle) = self.longest_idle() {
             let told =
@@ -137,13 +140,13 @@ impl Group {
 }
 
 impl Run<'_> {
-    /// What checkers said of a group.
+    /// Returns the violations that mention a group.
     pub fn found_in(&self, group: &Group) -> Vec<Found<'_>> {
         let name = format!("group {} ", group.name);
         self.found_where(|found| found.explanation.contains(&name))
     }
 
-    /// The moment of a group's picture.
+    /// Returns the default time of a group's picture.
     pub fn group_opening(&self, group: &Group) -> Micros {
         let found = self.found_in(group);
         if let Some(broken) = found.iter().find(|found| found.promised) {
@@ -156,7 +159,7 @@ impl Run<'_> {
     }
 }
 
-/// Who has a partition, and whether it is alive to read it.
+/// Returns the owner of a partition over time, and whether it is running.
 fn owners(
     shares: &[Span<Shares>],
     lives: &SortedMap<Arc<str>, Vec<Span<Life>>>,

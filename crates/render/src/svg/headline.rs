@@ -1,4 +1,5 @@
-//! One sentence that says what is true at a moment, and one beneath it that says why: in the words of the page.
+//! The headline of a picture: one sentence on the state at a given time and one on its cause, worded as on
+//! the page.
 
 use broker_core::event::{ChangeReason, PartitionState};
 use reports::Verdict;
@@ -12,12 +13,12 @@ use super::spans::{self, Micros};
 use super::waits::QUEUE;
 use super::words::{count, is, lasting, list};
 
-/// What is written above a picture.
+/// The text above a picture.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Headline {
-    /// What is as it should be.
+    /// The part of the headline that describes normal state.
     pub said: String,
-    /// What is not.
+    /// The part that describes a problem.
     pub alarm: String,
     pub under: String,
 }
@@ -56,7 +57,7 @@ fn state(run: &Run<'_>, partition: &Partition, kind: Kind, at: Micros) -> Headli
     }
 }
 
-/// What a checker found is what the run is about. The rest of its explanation stands in the report.
+/// Headline for a violation: the start of its explanation. The rest is in the report.
 fn finding(found: &Found<'_>) -> Headline {
     let mut sentences = found.explanation.split_inclusive(". ");
     let mut under = sentences.next().unwrap_or_default().to_owned();
@@ -68,14 +69,14 @@ fn finding(found: &Found<'_>) -> Headline {
     }
 }
 
-/// What a checker has found in a group, until its partitions are shared out again.
+/// Returns a headline for a violation in a group, until the next change of assignment.
 fn news(run: &Run<'_>, group: &Group, at: Micros) -> Option<Headline> {
     let found = run.found_in(group).into_iter().rfind(|found| found.at <= at)?;
     let mut turns = group.rows.iter().flat_map(|row| &row.owners).map(|span| span.from);
     (!turns.any(|turn| found.at < turn && turn <= at)).then(|| finding(&found))
 }
 
-/// Where messages go is all that there is to say of a partition to which nothing happens.
+/// Describes the partition's share of the topic's messages, if its state never changes.
 fn share(run: &Run<'_>, partition: &Partition, at: Micros) -> String {
     let siblings = || run.partitions.iter().filter(|other| other.topic == partition.topic);
     if partition.history.len() > 1 {
@@ -95,7 +96,7 @@ fn share(run: &Run<'_>, partition: &Partition, at: Micros) -> String {
     format!(" {} got {own} {} messages.", partition.name, count(all))
 }
 
-/// Who reads a partition from a follower, as consumers in another rack than its leader do.
+/// Describes the consumers that fetch from a follower, as those in another rack than the leader do.
 fn distant_readers(run: &Run<'_>, partition: &Partition, at: Micros) -> String {
     let leader = spans::at(&partition.history, at).value.leader;
     let mut found = String::new();
@@ -103,7 +104,7 @@ fn distant_readers(run: &Run<'_>, partition: &Partition, at: Micros) -> String {
         let Some(proc) = run.film.processes.iter().position(|name| **name == client) else { continue };
         let mut reads = run.film.reads.0.iter().filter(|[_, reader, ..]| *reader == proc as i64).peekable();
         let begun = reads.peek().is_some_and(|[when, ..]| run.micros(SimTime(*when as u64)) <= at);
-        // What a broker sends to a consumer of several partitions says nothing of one of them.
+        // Fetch traffic to a consumer of several partitions cannot be attributed to one of them.
         if !begun || reads.any(|[_, _, of, ..]| *of != i64::from(partition.place)) {
             continue;
         }
@@ -114,13 +115,13 @@ fn distant_readers(run: &Run<'_>, partition: &Partition, at: Micros) -> String {
     found
 }
 
-/// Many messages that wait for an answer.
+/// Describes a long queue of messages that are awaiting a response.
 fn queue(run: &Run<'_>, partition: &Partition, at: Micros) -> String {
     let waiting: i64 = run.writers(partition).iter().map(|writer| writer.curve.at(at)).sum();
     if waiting > QUEUE { format!("{} messages wait.", count(waiting)) } else { String::new() }
 }
 
-/// What only one replica has, and will have to cut off.
+/// Describes records that a replica has but the leader lacks, which will be truncated.
 fn stray(run: &Run<'_>, partition: &Partition, at: Micros) -> Option<String> {
     let leader = spans::at(&partition.history, at).value.leader;
     let (leaders, _) = (leader >= 0).then(|| run.log(partition, leader).at(at))?;
@@ -137,7 +138,7 @@ fn records(number: i64) -> String {
     if number == 1 { "1 record".to_owned() } else { format!("{} records", count(number)) }
 }
 
-/// What was cut off a log last.
+/// Describes the most recent truncation.
 fn cut(run: &Run<'_>, partition: &Partition, at: Micros) -> Option<String> {
     let cuts = partition.brokers.iter().filter_map(|id| Some((run.log(partition, *id).cut_before(at)?, *id)));
     let ((_, number), broker) = cuts.max_by_key(|((at, _), _)| *at)?;
@@ -175,7 +176,7 @@ fn isr(run: &Run<'_>, partition: &Partition, at: Micros) -> (String, String) {
     (said, alarms.join(" "))
 }
 
-/// Why it is so: what the controller did last, or what it does not know yet.
+/// Explains the state: the controller's last change, or a failure that it has not detected yet.
 fn reason(run: &Run<'_>, partition: &Partition, at: Micros) -> String {
     for id in &spans::at(&partition.history, at).value.isr {
         let life = run.life_at(*id, at);
@@ -192,14 +193,14 @@ fn reason(run: &Run<'_>, partition: &Partition, at: Micros) -> String {
         }
     }
     let Some(last) = partition.commits.iter().rfind(|commit| commit.at <= at) else { return CALM.to_owned() };
-    // The controller may commit several changes at one moment: they are told as one.
+    // The controller may commit several changes at the same time; they are described as one.
     let first = partition.commits.iter().find(|commit| commit.at == last.at);
     sentence(run, &Commit { before: first.and_then(|first| first.before.clone()), ..last.clone() })
 }
 
 const CALM: &str = "All replicas have what the leader has.";
 
-/// Why the controller changed a partition.
+/// Explains why the controller changed a partition.
 fn sentence(run: &Run<'_>, Commit { before, after, reason, .. }: &Commit) -> String {
     let Some(before) = before else { return CALM.to_owned() };
     let names = |ids: &[i32], without: &[i32]| {
@@ -245,7 +246,7 @@ fn sentence(run: &Run<'_>, Commit { before, after, reason, .. }: &Commit) -> Str
     }
 }
 
-/// Who reads the partitions of a group, or that nobody does.
+/// Describes the readers of a group's partitions, or their absence.
 fn readers(group: &Group, at: Micros) -> Headline {
     let now: Vec<_> = group.rows.iter().map(|row| (row.number, spans::at(&row.owners, at))).collect();
     let idle: Vec<_> = now.iter().filter(|(_, span)| span.value.idle).collect();

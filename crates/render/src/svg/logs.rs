@@ -1,19 +1,20 @@
-//! What lies in the log of a replica at any moment, from its appends and its cuts.
+//! Reconstructs the log of a replica at any time from its appends and truncations.
 
 use super::spans::Micros;
 
-/// Records that came into a log, or a cut: then nothing from `first` on is left.
+/// An append, or a truncation that removes everything from `first` on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Change {
     pub at: Micros,
     pub first: i64,
-    /// The offset after the last one; for a cut the same as `first`.
+    /// The offset after the last record; equal to `first` for a truncation.
     pub next: i64,
-    /// The leader epoch of the records; -1 for a cut.
+    /// The leader epoch of the records; -1 for a truncation.
     pub epoch: i64,
 }
 
-/// Neighbouring records of one leader epoch. Epoch and offset name a record: equal pieces hold the same.
+/// Consecutive records of one leader epoch. Epoch and offset identify a record, so equal pieces have equal
+/// contents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Piece {
     pub first: i64,
@@ -26,7 +27,8 @@ pub struct Piece {
 pub struct Log(Vec<Change>);
 
 impl Log {
-    /// From changes in any order. Those that cut nothing are left out: a log that is opened again ends where it ended.
+    /// Builds a log from changes in any order. Truncations that remove nothing, as when a log is reopened,
+    /// are dropped.
     pub fn new(mut changes: Vec<Change>) -> Log {
         changes.sort_by_key(|change| change.at);
         let mut end = 0;
@@ -40,12 +42,12 @@ impl Log {
         Log(changes)
     }
 
-    /// The offset that the next record gets.
+    /// Returns the log end offset at `at`.
     pub fn end(&self, at: Micros) -> i64 {
         self.0.iter().rfind(|change| change.at <= at).map_or(0, |change| change.next)
     }
 
-    /// When a record is missing first in a stretch of time: at its beginning, or once it is cut off.
+    /// Returns the first time in `from..to` at which the record at `offset` is missing from the log.
     pub fn without(&self, offset: i64, from: Micros, to: Micros) -> Option<Micros> {
         if self.end(from) <= offset {
             return Some(from);
@@ -54,19 +56,19 @@ impl Log {
         self.0.iter().filter(|change| from < change.at && change.at < to).find(cut).map(|change| change.at)
     }
 
-    /// When something was cut off last.
+    /// Returns the time of the last truncation.
     pub fn last_cut(&self) -> Option<Micros> {
         self.0.iter().rfind(|change| change.epoch < 0).map(|change| change.at)
     }
 
-    /// When something was cut off last before a moment, and how many records that were.
+    /// Returns the time of the last truncation up to `at`, and the number of records that it removed.
     pub fn cut_before(&self, at: Micros) -> Option<(Micros, i64)> {
         let last = self.0.iter().rposition(|change| change.at <= at && change.epoch < 0)?;
         let before = last.checked_sub(1).map_or(0, |before| self.0[before].next);
         Some((self.0[last].at, before - self.0[last].next))
     }
 
-    /// What lies in it at a moment, and what was cut off before.
+    /// Returns the contents of the log at `at`, and the pieces that were truncated before.
     pub fn at(&self, at: Micros) -> (Vec<Piece>, Vec<Piece>) {
         let (mut pieces, mut cut): (Vec<Piece>, Vec<Piece>) = (Vec::new(), Vec::new());
         for change in self.0.iter().take_while(|change| change.at <= at) {
@@ -88,7 +90,7 @@ impl Log {
     }
 }
 
-/// The parts of a piece that another log holds too, and those that it does not.
+/// Splits a piece into the parts that another log also holds and those that it lacks.
 pub fn compare(piece: Piece, other: &[Piece]) -> (Vec<Piece>, Vec<Piece>) {
     let (mut same, mut different, mut first) = (Vec::new(), Vec::new(), piece.first);
     let shared = |theirs: &&Piece| theirs.epoch == piece.epoch;
@@ -117,7 +119,7 @@ mod tests {
         Piece { first, next, epoch }
     }
 
-    /// Broker 1 writes 250 records and 378 more, dies, and cuts them off when it comes back to a new leader.
+    /// Broker 1 appends 250 records and 378 more, dies, and truncates when it returns under a new leader.
     #[test]
     fn what_is_cut_off_is_remembered() {
         let change = |at, first, next, epoch| Change { at, first, next, epoch };

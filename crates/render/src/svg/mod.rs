@@ -1,9 +1,10 @@
-//! `highwater run --svg`: a partition or a group of a run as a picture for slides and papers, in the form that the page gives
-//! it.
+//! `highwater run --svg`: draws a partition or a group of a run as a picture for slides and papers, in the
+//! style of the page.
 //!
-//! [`run`] and [`group`] read the film, [`choice`] finds the picture and the moment that tell most, [`headline`] says what is
-//! true then. [`ribbon`] draws who is in sync, [`strip`] what lies in the logs, [`owners`] who reads, and [`waits`] what waits.
-//! [`sheet`] has the measures, [`axis`] and [`scale`] have time, and [`paper`] writes SVG.
+//! [`run`] and [`group`] read the film, [`choice`] selects the most informative picture and time, and
+//! [`headline`] describes the state at that time. [`ribbon`] draws the ISR, [`strip`] the logs, [`owners`] a
+//! group's assignments, and [`waits`] the queues. `layout` has the dimensions, [`axis`] and [`scale`] the
+//! time axes, and `svg_writer` writes SVG.
 
 mod axis;
 mod choice;
@@ -34,20 +35,20 @@ use run::{Life, Partition, Run};
 use sheet::Sheet;
 use spans::Micros;
 
-/// The width of a picture; its height follows from what is in it.
+/// The width of a picture; its height depends on the content.
 const WIDTH: f64 = 1400.0;
 const MARGIN: f64 = 48.0;
-/// The size of ordinary letters.
+/// The base font size.
 const EM: f64 = 19.0;
 
-/// What `--svg-of` names: `orders-0`, `logs:orders-0` or `group:billing`.
+/// A value of `--svg-of`: `orders-0`, `logs:orders-0` or `group:billing`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Of {
     Partition(Kind, String),
     Group(String),
 }
 
-/// Reads the value of `--svg-of`.
+/// Parses the value of `--svg-of`.
 pub fn of(text: &str) -> Result<Of, String> {
     let (kind, partition) = match text.split_once(':') {
         None => (Kind::Isr, text),
@@ -55,28 +56,27 @@ pub fn of(text: &str) -> Result<Of, String> {
         Some(("logs", partition)) => (Kind::Logs, partition),
         Some(("group", group)) if !group.is_empty() => return Ok(Of::Group(group.to_owned())),
         Some((other, _)) => {
-            return Err(format!("there is no picture \"{other}\", expected isr, logs or group"));
+            return Err(format!("unknown picture \"{other}\", expected isr, logs or group"));
         }
     };
     let is_partition =
         partition.rsplit_once('-').is_some_and(|(topic, n)| !topic.is_empty() && n.parse::<u32>().is_ok());
     if !is_partition {
         return Err(
-            "expected a partition such as orders-0, logs:orders-0 for what its logs hold, or group:billing"
+            "expected a partition such as orders-0, logs:orders-0 for its logs, or group:billing"
                 .to_owned(),
         );
     }
     Ok(Of::Partition(kind, partition.to_owned()))
 }
 
-/// Reads the value of `--svg-at`: microseconds since the first step began.
+/// Parses the value of `--svg-at` into microseconds since the first step started.
 pub fn moment(text: &str) -> Result<i64, String> {
     let time = units::duration(text).map(|time| (time.as_secs_f64() * 1e6) as i64);
     time.ok_or_else(|| "expected a time of the run such as 19.3s".to_owned())
 }
 
-/// Draws a picture of a run: the one that is asked for, or the one that tells most, at its turning point if no moment is
-/// given.
+/// Draws a picture of a run. Subject and time default to the most informative picture and its turning point.
 pub fn draw(
     film: &Film,
     scenario: &Scenario,
@@ -96,7 +96,7 @@ pub fn draw(
             let names = run.groups.iter().map(|known| &*known.name);
             Subject::Group(found.ok_or_else(|| unknown("group", name, names))?)
         }
-        None => run.best().ok_or("this run has no partition, and so no picture")?,
+        None => run.best().ok_or("this run has no partitions to draw")?,
     };
     let at = at.unwrap_or_else(|| match subject {
         Subject::Partition(partition, kind) => run.opening(partition, kind),
@@ -105,7 +105,7 @@ pub fn draw(
     if at > run.end {
         let (at, end) = (words::exactly(at), words::exactly(run.end));
         return Err(format!(
-            "the run ended at {end}, before {at}\n  = help: name an earlier moment with --svg-at"
+            "the run ended at {end}, before {at}\n  = help: choose an earlier time with --svg-at"
         ));
     }
     Ok(picture(&run, subject, at))
@@ -126,7 +126,7 @@ fn picture(run: &Run<'_>, subject: Subject<'_>, at: Micros) -> String {
         Subject::Group(group) => format!("group {}", group.name),
     };
     let top = head(&mut paper, run, &of, &headline);
-    // Where time begins to be the axis, and where the picture ends.
+    // The y coordinates at which the time axis starts to apply and at which the picture ends.
     let (sheet, timely, bottom) = match subject {
         Subject::Partition(partition, Kind::Isr) => {
             let sheet = sheet(run, partition, at);
@@ -151,7 +151,7 @@ fn picture(run: &Run<'_>, subject: Subject<'_>, at: Micros) -> String {
     paper.into_svg((WIDTH, (bottom + MARGIN).ceil()), title.trim())
 }
 
-/// What was run, and what is true at the moment of the picture. The height beneath it.
+/// Draws the title and the headline. Returns the y coordinate below them.
 fn head(paper: &mut Paper, run: &Run<'_>, of: &str, headline: &Headline) -> f64 {
     let of = format!("{of} · seed {}", run.report.seed);
     let room = WIDTH - 2.0 * MARGIN;
@@ -170,7 +170,8 @@ fn head(paper: &mut Paper, run: &Run<'_>, of: &str, headline: &Headline) -> f64 
     y
 }
 
-/// Who is in sync, and what the two producers with the longest queues wait for. The height beneath it.
+/// Draws the ISR and the queues of the two producers with the longest ones. Returns the y coordinate below
+/// them.
 fn isr(paper: &mut Paper, run: &Run<'_>, partition: &Partition, sheet: &Sheet, top: f64) -> f64 {
     let (head, row) = (top + EM, if partition.brokers.len() > 3 { 3.4 } else { 4.2 } * EM);
     ribbon::draw(paper, run, partition, sheet, (head, row));
@@ -191,7 +192,7 @@ fn sheet(run: &Run<'_>, partition: &Partition, at: Micros) -> Sheet {
     let mut turns: Vec<Micros> = partition.history.iter().map(|span| span.from).collect();
     turns.extend(partition.brokers.iter().flat_map(silent));
     turns.extend(partition.brokers.iter().filter_map(|id| run.log(partition, *id).last_cut()));
-    // Stretches in which something is not as it should be get more room.
+    // Intervals with a problem get more room.
     let restless = |from: Micros, to: Micros| {
         let now = &spans::at(&partition.history, (from + to) / 2).value;
         let dead = now.isr.iter().any(|id| run.life_at(*id, (from + to) / 2).value != Life::Runs);
@@ -210,7 +211,7 @@ fn group_sheet(run: &Run<'_>, group: &Group, at: Micros) -> Sheet {
     measured(run, owners().map(|span| span.from).collect(), at, &restless)
 }
 
-/// The measures of a picture whose time bends at turning points.
+/// Returns the layout of a picture whose time axis is stretched around `turns`.
 fn measured(run: &Run<'_>, turns: Vec<Micros>, at: Micros, weight: &dyn Fn(Micros, Micros) -> f64) -> Sheet {
     let (left, right) = (MARGIN, WIDTH - MARGIN);
     let most = ((right - left) / EM / 6.0) as usize;

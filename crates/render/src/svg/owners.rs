@@ -1,4 +1,4 @@
-//! Who reads which partition of a group, over time, and how many messages nobody has read yet.
+//! Draws the partition assignments of a group over time, and the number of unread messages.
 
 use super::group::{Group, Owner, Row};
 use super::paper::{self, BAD, INK, LINE, Letters, OTHER, Paper, SOFT, SYNC, fitting, short};
@@ -8,7 +8,7 @@ use super::spans::{self, Span};
 use super::waits::{self, FEW, Shown};
 use super::words::count;
 
-/// Draws a group from a height on. The height beneath it.
+/// Draws a group starting at `top`. Returns the y coordinate below it.
 pub fn draw(paper: &mut Paper, group: &Group, sheet: &Sheet, top: f64) -> f64 {
     let (em, many) = (sheet.em, group.rows.len() > 4);
     let (head, height) = (top + em, if many { 2.4 } else { 3.6 } * em);
@@ -37,7 +37,7 @@ pub fn draw(paper: &mut Paper, group: &Group, sheet: &Sheet, top: f64) -> f64 {
     bottom
 }
 
-/// The time in which one member has a partition, or nobody.
+/// Draws one period in which a partition has the same owner, or none.
 fn owner(
     paper: &mut Paper,
     group: &Group,
@@ -50,7 +50,7 @@ fn owner(
     let (left, width) = (x0 + 1.0, (x1 - x0 - 2.0).max(0.0));
     let (top, height) = (middle - height / 2.0 + 0.4 * em, height - 0.8 * em);
     if let Some(name) = now.name.as_deref().filter(|_| now.reads()) {
-        // Neighbours have different colours, and each has its name.
+        // Adjacent members alternate colours, and each is labelled with its name.
         let other =
             group.members.iter().position(|member| **member == *name).is_some_and(|place| place % 2 == 1);
         paper.rect((left, top), (width, height), if other { OTHER } else { SYNC });
@@ -82,7 +82,7 @@ fn owner(
     }
 }
 
-/// Who reads a partition at the moment of the picture.
+/// Draws the reader of a partition at the time of the picture.
 fn state(paper: &mut Paper, row: &Row, sheet: &Sheet, middle: f64, many: bool) {
     let now = &spans::at(&row.owners, sheet.at).value;
     let (state, under) = match now.name.as_deref() {
@@ -90,7 +90,7 @@ fn state(paper: &mut Paper, row: &Row, sheet: &Sheet, middle: f64, many: bool) {
         Some(name) if now.life != Life::Runs => ("nobody", format!("{name} is {}", now.life.word())),
         _ => ("nobody", "has it".to_owned()),
     };
-    // Many rows are too low for a second line.
+    // With many rows there is no room for a second line.
     let (y, under) = if many { (middle + 0.45 * sheet.em, "") } else { (middle - 0.2 * sheet.em, &*under) };
     sheet.state(paper, y, state, now.idle, under);
 }

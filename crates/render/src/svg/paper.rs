@@ -1,5 +1,5 @@
-//! What is drawn on: SVG that any program can show. Colours and letters are attributes, text stays text, and there are no
-//! styles, patterns or scripts, which slides and papers often lose.
+//! Writes portable SVG. Colours and fonts are attributes and text stays text. There are no styles, patterns
+//! or scripts, which slide and typesetting programs often drop.
 
 use std::fmt::Write;
 
@@ -14,14 +14,14 @@ pub const INK: Ink = Ink("#1b2230");
 pub const SOFT: Ink = Ink("#465060");
 pub const LINE: Ink = Ink("#c9ced6");
 pub const SYNC: Ink = Ink("#b9d8f3");
-/// The second of two colours that are no alarm.
+/// The second neutral colour, which alternates with `SYNC`.
 pub const OTHER: Ink = Ink("#d9e7c8");
 pub const EDGE: Ink = Ink("#0b5fa5");
 pub const BAD: Ink = Ink("#a83f00");
 pub const BAD_GROUND: Ink = Ink("#fbdcc4");
 const BAD_LINE: Ink = Ink("#d6956c");
 
-/// How a text is written.
+/// The style of a text element.
 #[derive(Clone, Copy, Debug)]
 pub struct Letters {
     pub size: f64,
@@ -52,7 +52,7 @@ impl Letters {
     }
 }
 
-/// A picture that grows.
+/// Accumulates the elements of an SVG document.
 #[derive(Debug, Default)]
 pub struct Paper(String);
 
@@ -70,7 +70,7 @@ impl Paper {
         );
     }
 
-    /// An area; `data` is that of an SVG path.
+    /// Fills an area; `data` is SVG path data.
     pub fn area(&mut self, data: &str, ink: Ink) {
         if !data.is_empty() {
             let _ = writeln!(self.0, r#"<path d="{data}" fill="{}"/>"#, ink.0);
@@ -81,7 +81,7 @@ impl Paper {
         self.stroke(data, width, ink, "");
     }
 
-    /// Lines that meet at corners.
+    /// Draws lines with square caps, so that they meet at corners.
     pub fn edge(&mut self, data: &str, width: f64, ink: Ink) {
         self.stroke(data, width, ink, r#" stroke-linecap="square""#);
     }
@@ -96,8 +96,8 @@ impl Paper {
         }
     }
 
-    /// What is wrong is hatched: colour is never the only sign of it. The lines are drawn one by one, because many programs
-    /// cannot show a pattern.
+    /// Hatches an area to mark a problem, so that colour is never the only cue. The lines are drawn
+    /// individually because many programs cannot render patterns.
     pub fn hatch(&mut self, (x, y): (f64, f64), (width, height): (f64, f64)) {
         if width <= 0.0 {
             return;
@@ -105,7 +105,7 @@ impl Paper {
         self.rect((x, y), (width, height), BAD_GROUND);
         let (left, top, right, bottom) = (x + 1.2, y + 1.2, x + width - 1.2, y + height - 1.2);
         let mut lines = String::new();
-        // On each of them, x + y is the same.
+        // Along each line, x + y is constant.
         let mut sum = ((left + top) / HATCH).ceil() * HATCH;
         while sum < right + bottom {
             let (from, to) = (left.max(sum - bottom), right.min(sum - top));
@@ -136,7 +136,7 @@ impl Paper {
         );
     }
 
-    /// A text on a piece of paper of its own, where the ground would make it hard to read.
+    /// Draws text on its own background, for areas where it would be hard to read.
     pub fn label(&mut self, middle: f64, y: f64, letters: Letters, text: &str) {
         let (width, size) = (width(text, letters.size) + 1.2 * letters.size, letters.size);
         let _ = writeln!(
@@ -152,7 +152,7 @@ impl Paper {
         self.text(middle, y, letters.middle(), text);
     }
 
-    /// One sentence in two colours: what is as it should be, and what is not.
+    /// Draws a sentence in two colours: the normal part, then the problem.
     pub fn sentence(&mut self, (x, y): (f64, f64), size: f64, said: &str, alarm: &str) {
         let _ = writeln!(
             self.0,
@@ -172,14 +172,14 @@ impl Paper {
         let _ = writeln!(self.0, r#"<circle cx="{x}" cy="{y}" r="{radius}" fill="{}"/>"#, INK.0);
     }
 
-    /// The cross where something falls.
+    /// Draws the cross that marks a failure.
     pub fn cross(&mut self, x: f64, y: f64, size: f64) {
         let [left, right, top, bottom] = [x - size, x + size, y - size, y + size].map(short);
         let data = format!("M{left} {top}L{right} {bottom}M{right} {top}L{left} {bottom}");
         self.line(&data, size * 0.55, BAD);
     }
 
-    /// The file. `title` is what screen readers say.
+    /// Returns the finished document. `title` is read by screen readers.
     pub fn into_svg(self, (width, height): (f64, f64), title: &str) -> String {
         format!(
             "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{0}\" height=\"{1}\" viewBox=\"0 0 {0} {1}\" role=\"img\" \
@@ -194,10 +194,10 @@ impl Paper {
     }
 }
 
-/// The distance of two lines of a hatching, along an axis.
+/// Spacing of hatch lines, measured along an axis.
 const HATCH: f64 = 14.0;
 
-/// A coordinate, to a tenth of a pixel.
+/// Formats a coordinate to a tenth of a pixel.
 pub fn short(number: f64) -> String {
     let tenths = (number * 10.0).round() as i64;
     if tenths % 10 == 0 { (tenths / 10).to_string() } else { format!("{:.1}", tenths as f64 / 10.0) }
@@ -207,8 +207,8 @@ fn escaped(text: &str) -> String {
     plain::line(text).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
 
-/// Widths of the letters from the space to the tilde, in thousandths of their size: those of Helvetica Bold, which Arial
-/// and Liberation Sans share. Ordinary letters are narrower.
+/// Glyph widths from space to tilde, in thousandths of the font size. They are those of Helvetica Bold, which
+/// Arial and Liberation Sans share; regular glyphs are narrower.
 #[rustfmt::skip]
 const WIDTHS: [u16; 95] = [
     278, 333, 474, 556, 556, 889, 722, 238, 333, 333, 389, 584, 278, 333, 278, 278, 556, 556, 556, 556, 556, 556, 556,
@@ -218,7 +218,7 @@ const WIDTHS: [u16; 95] = [
     280, 389, 584,
 ];
 
-/// How wide a text is.
+/// Returns the width of `text` at font size `size`.
 pub fn width(text: &str, size: f64) -> f64 {
     let of = |letter: char| {
         (letter as usize).checked_sub(32).and_then(|at| WIDTHS.get(at)).copied().unwrap_or(1000)
@@ -226,12 +226,12 @@ pub fn width(text: &str, size: f64) -> f64 {
     text.chars().map(|letter| f64::from(of(letter))).sum::<f64>() * size / 1000.0
 }
 
-/// The first of several ways to say something that fits into a width.
+/// Returns the first of several alternative texts that fits into `room`.
 pub fn fitting<'a>(texts: &[&'a str], room: f64, size: f64) -> Option<&'a str> {
     texts.iter().copied().find(|text| width(text, size) <= room)
 }
 
-/// A text that fits, if need be without its beginning: names of partitions and members differ at their ends.
+/// Shortens `text` from the front until it fits, since names of partitions and members differ at the end.
 pub fn shortened(text: &str, room: f64, size: f64) -> String {
     if width(text, size) <= room {
         return text.to_owned();

@@ -1,4 +1,5 @@
-//! The ribbon: brokers are rows, and the ISR is an area over them. A replica that leaves cuts a notch into it.
+//! The ISR ribbon: each broker is a row, and the ISR is an area across the rows. A replica that leaves the
+//! ISR makes a notch in it.
 
 use std::fmt::Write;
 
@@ -8,14 +9,14 @@ use super::sheet::Sheet;
 use super::spans::{self, Micros, Span};
 use super::words::count;
 
-/// A stretch of time, and which rows are in the ribbon during it.
+/// A time interval, and the rows that are in the ISR during it.
 struct Column {
     x0: f64,
     x1: f64,
     inside: Vec<bool>,
 }
 
-/// Draws the ribbon with its brokers' names.
+/// Draws the ribbon and the names of its brokers.
 pub fn draw(paper: &mut Paper, run: &Run<'_>, partition: &Partition, sheet: &Sheet, (top, row): (f64, f64)) {
     let brokers = run.rows(partition);
     let columns = partition.history.iter().map(|span| Column {
@@ -54,7 +55,7 @@ fn area(columns: &[Column], top: f64, row: f64) -> String {
     data
 }
 
-/// The edge of the ribbon. Its ends stay open, for the run had a before and an after.
+/// Returns the outline of the ribbon. Its ends stay open, since the cluster exists before and after the run.
 fn edge(columns: &[Column], top: f64, row: f64) -> String {
     let mut data = String::new();
     let height = columns.first().map_or(0, |column| column.inside.len());
@@ -78,7 +79,7 @@ fn edge(columns: &[Column], top: f64, row: f64) -> String {
     data
 }
 
-/// Neighbours that hold, as pairs of the first one and the one after the last.
+/// Returns the half-open ranges of consecutive indexes that satisfy the predicate.
 fn runs(length: usize, holds: impl Fn(usize) -> bool) -> Vec<(usize, usize)> {
     let mut found: Vec<(usize, usize)> = Vec::new();
     for place in (0..length).filter(|place| holds(*place)) {
@@ -90,7 +91,7 @@ fn runs(length: usize, holds: impl Fn(usize) -> bool) -> Vec<(usize, usize)> {
     found
 }
 
-/// The line of a broker: thick while it leads, thin while it follows, none while it does not run.
+/// Draws the line of a broker: thick while it leads, thin while it follows, absent while it is down.
 fn life(
     paper: &mut Paper,
     sheet: &Sheet,
@@ -114,7 +115,7 @@ fn life(
     }
 }
 
-/// What is unusual about a replica. `again`: it was out before, and that was said.
+/// Labels an abnormal replica state. `again` is true if the replica was already labelled as out of sync.
 fn label(
     paper: &mut Paper,
     sheet: &Sheet,
@@ -150,7 +151,8 @@ fn label(
         _ => &["out"],
     };
     let sizes = if runs { [1.3 * em, 1.1 * em] } else { [1.7 * em, 1.1 * em] };
-    // Where a broker dies, there is a cross: at the beginning if it is dead, and perhaps at the end if it runs.
+    // Leave room for the cross that marks a failure: at the start if the broker is down, possibly at the end
+    // if it is running.
     let (x0, x1) = if runs { (x0 + 0.2 * em, x1 - 0.7 * em) } else { (x0 + 0.7 * em, x1 - 0.2 * em) };
     let room = x1 - x0;
     for size in sizes.map(|size| size.min(row * if runs { 0.3 } else { 0.5 })) {
@@ -163,7 +165,7 @@ fn label(
     }
 }
 
-/// How a replica stands at the moment of the picture.
+/// Draws the state of a replica at the time of the picture.
 pub fn state(paper: &mut Paper, run: &Run<'_>, partition: &Partition, broker: i32, sheet: &Sheet, y: f64) {
     let now = spans::at(&run.standings(partition, broker), sheet.at).value;
     let bad = now.holds && (now.life != Life::Runs || !now.in_sync);
@@ -171,7 +173,7 @@ pub fn state(paper: &mut Paper, run: &Run<'_>, partition: &Partition, broker: i3
     sheet.state(paper, y - 0.2 * sheet.em, now.word(), bad, &under);
 }
 
-/// The ISR in words, beneath each stretch of time.
+/// Draws the members of the ISR below each time interval.
 pub fn captions(paper: &mut Paper, partition: &Partition, sheet: &Sheet, y: f64) {
     let changes = partition.history.iter().flat_map(|span| [span.from, span.to]);
     let mut knots: Vec<Micros> = sheet.axis.knots.iter().copied().chain(changes).collect();

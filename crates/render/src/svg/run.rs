@@ -1,4 +1,4 @@
-//! What a film says of partitions, in the form in which the pictures ask for it.
+//! Extracts the history of partitions and brokers from a film, in the form that the pictures need.
 
 use broker_core::event::{ChangeReason, PartitionState};
 use reports::RunReport;
@@ -12,7 +12,7 @@ use super::group::{self, Group};
 use super::logs::{Change, Log};
 use super::spans::{self, Micros, Span};
 
-/// What a broker does.
+/// The state of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Life {
     Runs,
@@ -31,7 +31,8 @@ impl Life {
         }
     }
 
-    /// What it does after it was told so. A broker that starts does not listen yet.
+    /// Returns the state after `event`, if the event changes it. A starting broker does not count as running
+    /// yet.
     fn after(event: &ProcEvent) -> Option<Life> {
         Some(match event {
             ProcEvent::Running | ProcEvent::Resumed => Life::Runs,
@@ -46,7 +47,7 @@ impl Life {
     }
 }
 
-/// What the controller has committed of a partition, and why.
+/// A partition change that the controller committed, with its reason.
 #[derive(Clone, Debug)]
 pub struct Commit {
     pub at: Micros,
@@ -58,10 +59,10 @@ pub struct Commit {
 /// A partition over time.
 #[derive(Clone, Debug)]
 pub struct Partition {
-    /// Its place in the film.
+    /// Index of the partition in the film.
     pub place: u32,
     pub topic: String,
-    /// `purchases-0`
+    /// The partition's name, such as `purchases-0`.
     pub name: String,
     /// All brokers that had a replica at some time.
     pub brokers: Vec<i32>,
@@ -69,16 +70,16 @@ pub struct Partition {
     pub history: Vec<Span<PartitionState>>,
 }
 
-/// How a replica stands.
+/// The state of a replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Standing {
     pub life: Life,
     pub holds: bool,
     pub in_sync: bool,
     pub leads: bool,
-    /// Out of the ISR, but it has all that is committed (KIP-966).
+    /// Out of the ISR, but has all committed records (KIP-966).
     pub eligible: bool,
-    /// It was never in sync until now.
+    /// True if the replica has never been in sync.
     pub fresh: bool,
 }
 
@@ -96,7 +97,7 @@ impl Standing {
     }
 }
 
-/// A run that is drawn.
+/// The run to draw.
 pub struct Run<'a> {
     pub film: &'a Film,
     pub scenario: &'a Scenario,
@@ -128,12 +129,12 @@ impl<'a> Run<'a> {
         run
     }
 
-    /// The time of the film as microseconds since step 0.
+    /// Converts a film time to microseconds since step 0.
     pub fn micros(&self, at: SimTime) -> Micros {
         micros(self.film, at)
     }
 
-    /// By process: the id of the broker.
+    /// Returns the node ID by process index.
     fn ids(&self) -> SortedMap<u32, i32> {
         let place = |name: &str| self.film.processes.iter().position(|process| **process == *name);
         let nodes = self.scenario.cluster.nodes.iter();
@@ -154,7 +155,7 @@ impl<'a> Run<'a> {
             }
         }
         let known = self.film.partitions.iter().zip(commits).enumerate();
-        // One that nobody made was only asked for.
+        // A partition without commits was requested but never created.
         let made = known.filter(|(_, (_, commits))| !commits.is_empty());
         made.map(|(place, (partition, commits))| {
             let changes: Vec<(Micros, PartitionState)> =
@@ -197,7 +198,7 @@ impl<'a> Run<'a> {
         logs.into_iter().map(|(of, changes)| (of, Log::new(changes))).collect()
     }
 
-    /// The log of a replica, which is empty where nobody has heard of it.
+    /// Returns the log of a replica, which is empty if the film has no record of it.
     pub fn log(&self, partition: &Partition, broker: i32) -> Log {
         self.logs.get(&(partition.place, broker)).cloned().unwrap_or_default()
     }
@@ -207,9 +208,9 @@ impl<'a> Run<'a> {
         self.lives.get(&broker).map_or(&ALWAYS, |lives| spans::at(lives, at))
     }
 
-    /// The broker that sends most to a consumer.
+    /// Returns the broker that sent the most Fetch response bytes to a consumer.
     pub fn source(&self, client: u32) -> Option<i32> {
-        /// Kafka's key of the requests with which consumers read.
+        /// API key of Fetch.
         const FETCH: i16 = 1;
         let mut sent: SortedMap<u32, u64> = SortedMap::new();
         for frame in self.film.frames.iter().filter(|f| f.to == client && f.answers && f.api == FETCH) {
@@ -219,7 +220,7 @@ impl<'a> Run<'a> {
         self.ids().get(&most).copied()
     }
 
-    /// How a replica stands, over time.
+    /// Returns the state of a replica over time.
     pub fn standings(&self, partition: &Partition, broker: i32) -> Vec<Span<Standing>> {
         let always = [Span { from: 0, to: self.end, value: Life::Runs }];
         let lives = self.lives.get(&broker).map_or(&always[..], Vec::as_slice);
@@ -237,7 +238,8 @@ impl<'a> Run<'a> {
         spans
     }
 
-    /// Brokers of a partition, those first that were out of sync longest: so the ribbon of the others stays in one piece.
+    /// Returns a partition's brokers, those that were out of sync longest first, so that the ribbon of the
+    /// others stays contiguous.
     pub fn rows(&self, partition: &Partition) -> Vec<i32> {
         let out = |broker: i32| -> i64 {
             let spans = self.standings(partition, broker);
@@ -259,7 +261,7 @@ impl<'a> Run<'a> {
     }
 }
 
-/// What a process does, over time.
+/// Returns the state of a process over time.
 pub fn life_of(film: &Film, name: &str, end: Micros, micros: &dyn Fn(SimTime) -> Micros) -> Vec<Span<Life>> {
     let place = film.processes.iter().position(|process| **process == *name).map(|place| place as u32);
     let told = film.facts.iter().filter(|fact| fact.proc.is_some() && fact.proc == place);
@@ -275,7 +277,7 @@ fn micros(film: &Film, at: SimTime) -> Micros {
     (at.since(film.origin).0 / 1_000) as Micros
 }
 
-/// What a picture shows of a state: the rest changes without anybody seeing it.
+/// Reduces a state to the fields that pictures show, so that invisible changes do not start a new span.
 fn shown(state: &PartitionState) -> PartitionState {
     let mut isr = state.isr.clone();
     isr.sort_unstable();

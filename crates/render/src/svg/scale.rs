@@ -1,11 +1,11 @@
-//! True time beneath the elastic one, and the moment of the picture as a line through both.
+//! Draws linear time below the elastic axis, and the time of the picture as a line through both.
 
 use super::paper::{INK, LINE, Letters, Paper, SOFT, fitting, short, width};
 use super::sheet::Sheet;
 use super::spans::Micros;
 use super::words::lasting;
 
-/// Draws it beneath a picture that lies between two heights. The height beneath it.
+/// Draws the scale below a picture that spans `top` to `bottom`. Returns the y coordinate below the scale.
 pub fn draw(paper: &mut Paper, sheet: &Sheet, (top, bottom): (f64, f64), end: Micros) -> f64 {
     let em = sheet.em;
     for pair in sheet.axis.knots.windows(2) {

@@ -1,21 +1,21 @@
-//! The measures of a picture, and the names and states beside its rows.
+//! The dimensions of a picture, and the names and states beside its rows.
 
 use super::axis::Axis;
 use super::paper::{BAD, INK, Letters, Paper, shortened, width};
 use super::spans::Micros;
 
-/// Where things lie. All measures follow from the width and the size of the letters.
+/// The dimensions of a picture, all derived from its width and the font size.
 pub struct Sheet {
-    /// Where names begin.
+    /// Left edge of the row names.
     pub left: f64,
-    /// Where the run begins and ends.
+    /// The x coordinates of the start and the end of the run.
     pub x0: f64,
     pub x1: f64,
-    /// Where states end.
+    /// Right edge of the row states.
     pub right: f64,
-    /// The size of ordinary letters.
+    /// The base font size.
     pub em: f64,
-    /// The moment that is shown.
+    /// The time that the picture shows.
     pub at: Micros,
     pub axis: Axis,
 }
@@ -25,13 +25,14 @@ impl Sheet {
         (self.x0 + self.axis.place(at) * (self.x1 - self.x0)).round()
     }
 
-    /// The line of the moment that is shown. A change at this moment has happened already: the line stands behind it, so that
-    /// both can be seen.
+    /// Returns the x coordinate of the line that marks the time of the picture. It is offset to the right, so
+    /// that a change at exactly that time stays visible.
     pub fn line(&self) -> f64 {
         self.x(self.at) + 0.32 * self.em
     }
 
-    /// Where a text of this width stands in a stretch of time: in the middle, or beside the line if that would cross it.
+    /// Returns the centre for a text of `width` within an interval: the middle, or beside the time line if
+    /// that would cross the text.
     pub fn middle(&self, (x0, x1): (f64, f64), width: f64) -> f64 {
         let (middle, line, gap) = ((x0 + x1) / 2.0, self.line(), 0.3 * self.em);
         let (before, after) = (line - x0, x1 - line);
@@ -41,19 +42,19 @@ impl Sheet {
         if before > after { (x0 + line) / 2.0 } else { (line + x1) / 2.0 }
     }
 
-    /// Where a moment lies on the line of true time.
+    /// Returns the x coordinate of a time on the linear axis.
     pub fn true_x(&self, at: Micros) -> f64 {
         self.x0 + self.axis.true_place(at) * (self.x1 - self.x0)
     }
 
-    /// A name beside a row. A long one is written smaller.
+    /// Draws the name of a row, in a smaller font if it is long.
     pub fn name(&self, paper: &mut Paper, y: f64, text: &str, size: f64) {
         let (room, size) = (self.x0 - self.left - 0.6 * self.em, size * self.em);
         let size = size * (room / width(text, size)).clamp(0.75, 1.0);
         paper.text(self.left, y, Letters::strong(size), &shortened(text, room, size));
     }
 
-    /// How a row stands at the moment of the picture, at its right end.
+    /// Draws the state of a row at the time of the picture, at its right end.
     pub fn state(&self, paper: &mut Paper, y: f64, state: &str, bad: bool, under: &str) {
         let (x, size) = (self.x1 + 1.7 * self.em, 1.26 * self.em);
         let ink = if bad { BAD } else { INK };
@@ -84,7 +85,7 @@ mod tests {
         assert_eq!(sheet.middle((0.0, 200.0), 50.0), 100.0);
         assert_eq!(sheet.middle((0.0, 1000.0), 50.0), 251.6);
         assert_eq!(sheet.middle((480.0, 580.0), 60.0), 541.6);
-        // Without room on either side, it stays.
+        // Without room on either side, the text stays centred.
         assert_eq!(sheet.middle((480.0, 530.0), 48.0), 505.0);
     }
 }

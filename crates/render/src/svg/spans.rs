@@ -1,21 +1,20 @@
-//! What holds from one moment until another.
+//! Values that change over time, represented as consecutive spans.
 
-/// Microseconds since step 0 began, as in a film.
+/// Microseconds since step 0 started, as in a film.
 pub type Micros = i64;
 
-/// Something that holds for a while.
+/// A value and the time interval in which it holds.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Span<T> {
-    /// Since when.
+    /// Inclusive start.
     pub from: Micros,
-    /// The first moment at which it does not hold any more.
+    /// Exclusive end.
     pub to: Micros,
-    /// What.
     pub value: T,
 }
 
-/// Spans from changes in the order of time; the first one holds since the beginning. Of several changes at one moment,
-/// the last one counts.
+/// Builds spans from changes in chronological order. The first value holds from the start. Of several changes
+/// at the same time, the last one wins.
 pub fn spans<T: Clone + PartialEq>(changes: &[(Micros, T)], end: Micros) -> Vec<Span<T>> {
     let mut spans: Vec<Span<T>> = Vec::new();
     for (place, (at, value)) in changes.iter().enumerate() {
@@ -31,13 +30,13 @@ pub fn spans<T: Clone + PartialEq>(changes: &[(Micros, T)], end: Micros) -> Vec<
     spans
 }
 
-/// What held at a moment. Before the first span the first one counts, after the last one the last.
+/// Returns the span that contains `at`, clamped to the first or last span.
 pub fn at<T>(spans: &[Span<T>], at: Micros) -> &Span<T> {
     let begun = spans.partition_point(|span| span.from <= at);
     &spans[begun.max(1) - 1]
 }
 
-/// What two things were together, moment by moment.
+/// Combines two series of spans into one.
 pub fn together<A, B, T: Clone + PartialEq>(
     left: &[Span<A>],
     right: &[Span<B>],

@@ -1,4 +1,4 @@
-//! The logs of a partition at one moment: what all have, what only one has, and what was cut off.
+//! Draws the logs of a partition at one time: shared records, divergent records and truncated records.
 
 use super::axis::{Axis, Elastic};
 use super::logs::{Piece, compare};
@@ -9,7 +9,7 @@ use super::sheet::Sheet;
 use super::spans;
 use super::words::count;
 
-/// A log, compared with that of the leader.
+/// A replica's log, compared with the leader's.
 struct Strip {
     broker: i32,
     same: Vec<Piece>,
@@ -17,7 +17,7 @@ struct Strip {
     cut: Vec<Piece>,
 }
 
-/// Each log, compared with that of the leader; without a leader, with the longest one.
+/// Compares each log with the leader's, or with the longest one if there is no leader.
 fn strips(run: &Run<'_>, partition: &Partition, sheet: &Sheet) -> Vec<Strip> {
     let logs: Vec<_> =
         partition.brokers.iter().map(|id| (*id, run.log(partition, *id).at(sheet.at))).collect();
@@ -33,7 +33,7 @@ fn strips(run: &Run<'_>, partition: &Partition, sheet: &Sheet) -> Vec<Strip> {
     logs.iter().map(strip).collect()
 }
 
-/// Draws the logs from a height on. The height beneath them.
+/// Draws the logs starting at `top`. Returns the y coordinate below them.
 pub fn draw(paper: &mut Paper, run: &Run<'_>, partition: &Partition, sheet: &Sheet, top: f64) -> f64 {
     let (em, strips) = (sheet.em, strips(run, partition, sheet));
     let pieces =

@@ -1,10 +1,10 @@
-//! Pictures of real runs say what the runs did.
+//! Checks that pictures of real runs show what happened in them.
 
 use sim::runner::{self, RunOptions};
 
 use super::*;
 
-/// The picture of a scenario that comes with Highwater.
+/// Draws a picture of a built-in scenario.
 fn picture_of(lab: &str, of_what: Option<&str>, at: Option<&str>) -> Result<String, String> {
     let path = format!("{}/../../scenarios/labs/{lab}.json", env!("CARGO_MANIFEST_DIR"));
     let sheet = sim::scenario::load(path.as_ref()).unwrap();

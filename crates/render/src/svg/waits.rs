@@ -1,4 +1,4 @@
-//! What producers wait for, over time.
+//! Draws the number of messages that producers have pending, over time.
 
 use std::fmt::Write;
 
@@ -12,18 +12,18 @@ use super::sheet::Sheet;
 use super::spans::Micros;
 use super::words::{count, lasting};
 
-/// Fewer than this are on their way in any calm second.
+/// Fewer pending messages than this are normal.
 pub const FEW: i64 = 15;
 
-/// More messages than this wait for an answer in no calm second.
+/// More pending messages than this never occur in normal operation.
 pub const QUEUE: i64 = 40;
 
-/// How many of something there are over time: from each moment on, the number beside it.
+/// A count over time, as pairs of a time and the count from then on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Curve(Vec<(Micros, i64)>);
 
 impl Curve {
-    /// How many things have begun and not ended. Both lists may be in any order.
+    /// Counts the items that have started but not ended. Both lists may be in any order.
     pub fn new(begun: Vec<Micros>, ended: Vec<Micros>) -> Curve {
         let begun = begun.into_iter().map(|at| (at, 1));
         let mut steps: Vec<(Micros, i64)> = begun.chain(ended.into_iter().map(|at| (at, -1))).collect();
@@ -45,18 +45,18 @@ impl Curve {
         if known == 0 { 0 } else { self.0[known - 1].1 }
     }
 
-    /// When it is at its top, if that is so high.
+    /// Returns the time of the maximum, if that is at least `threshold`.
     pub fn top(&self, least: i64) -> Option<Micros> {
         let most = self.most();
         self.0.iter().find(|(_, count)| *count == most && most >= least).map(|(at, _)| *at)
     }
 
-    /// Where it rises far above its usual level.
+    /// Returns the intervals in which the count rises far above its usual level.
     fn hills(&self) -> Vec<Hill> {
         let high = (self.most() / 4).max(FEW);
         let (mut hills, mut hill, mut low): (Vec<Hill>, Option<Hill>, Micros) = (Vec::new(), None, 0);
         for (place, (at, count)) in self.0.iter().copied().enumerate() {
-            // They stay as many until the next one comes or goes.
+            // The count stays constant until the next step.
             let top = self.0.get(place + 1).map_or(at, |(next, _)| *next);
             match &mut hill {
                 None if count <= high / 8 => low = at,
@@ -75,28 +75,28 @@ impl Curve {
     }
 }
 
-/// A stretch of time in which many wait.
+/// An interval in which many messages are pending.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Hill {
     from: Micros,
-    /// When the first of them went.
+    /// The time at which the count started to fall.
     top: Micros,
     count: i64,
-    /// When hardly anything of it was left.
+    /// The time at which the count was almost back to zero.
     over: Option<Micros>,
 }
 
-/// A curve that is drawn.
+/// A curve and its labels.
 pub struct Shown<'a> {
     pub name: &'a str,
-    /// What it counts, in a word or two.
+    /// A short description of what is counted.
     pub counts: &'a str,
     pub curve: &'a Curve,
-    /// What became of those that were there at a moment, in two lengths.
+    /// Describes the outcome of the items pending at a given time, in a long and a short form.
     pub done: &'a dyn Fn(Micros) -> (String, String),
 }
 
-/// Draws what a producer waits for, from a height on. The height beneath it.
+/// Draws a producer's pending messages starting at `top`. Returns the y coordinate below them.
 pub fn draw(paper: &mut Paper, run: &Run<'_>, writer: &Writer<'_>, sheet: &Sheet, top: f64) -> f64 {
     let done = |at| answered(run, writer.messages, at);
     let Writer { name, curve: waiting, .. } = writer;
@@ -106,7 +106,7 @@ pub fn draw(paper: &mut Paper, run: &Run<'_>, writer: &Writer<'_>, sheet: &Sheet
     bottom
 }
 
-/// Draws a curve with its name, from a height on. The height beneath it.
+/// Draws a curve and its name starting at `top`. Returns the y coordinate below it.
 pub fn curve(paper: &mut Paper, sheet: &Sheet, shown: &Shown<'_>, top: f64) -> f64 {
     let em = sheet.em;
     let (head, height) = (top + 1.6 * em, 4.4 * em);
@@ -126,7 +126,7 @@ pub fn curve(paper: &mut Paper, sheet: &Sheet, shown: &Shown<'_>, top: f64) -> f
     bottom
 }
 
-/// How the producer stands at the moment of the picture.
+/// Draws the producer's state at the time of the picture.
 fn state(paper: &mut Paper, run: &Run<'_>, writer: &Writer<'_>, sheet: &Sheet, y: f64) {
     let time = |at: u64| run.micros(SimTime(at));
     let waiting = writer.curve.at(sheet.at);
@@ -141,7 +141,8 @@ fn state(paper: &mut Paper, run: &Run<'_>, writer: &Writer<'_>, sheet: &Sheet, y
     sheet.state(paper, y, &state, bad, &format!("of {}", count(sent)));
 }
 
-/// The curve as the data of a path: for each pixel the highest value in it, so nothing short is left out.
+/// Returns the curve as SVG path data. Each pixel shows the highest value within it, so short spikes stay
+/// visible.
 fn path(curve: &Curve, sheet: &Sheet, y: &dyn Fn(i64) -> f64) -> String {
     let mut data = format!("M{} {}", short(sheet.x0), short(y(0)));
     let (mut pixel, mut highest, mut last) = (sheet.x0, 0, 0);
@@ -164,7 +165,7 @@ fn path(curve: &Curve, sheet: &Sheet, y: &dyn Fn(i64) -> f64) -> String {
     data
 }
 
-/// How many waited, and what became of them, where there is room for it.
+/// Labels a spike with its height and outcome, where there is room.
 fn label(
     paper: &mut Paper,
     shown: &Shown<'_>,
@@ -187,14 +188,14 @@ fn label(
     };
     let (all, short) = (shown.done)(hill.top);
     let (long, short) = (format!("{all} {time}"), format!("{short} {time}"));
-    // Beside the slope, however steep it is.
+    // Place the text beside the slope, however steep it is.
     let x = (x + 1.1 * em).max(sheet.x(over) + 0.6 * em);
     if let Some(said) = fitting(&[&long, &short], room - x - 0.3 * em, em) {
         paper.text(x, y, Letters::strong(em), said);
     }
 }
 
-/// What became of the messages that waited at a moment, in two lengths.
+/// Describes the outcome of the messages pending at `at`, in a long and a short form.
 fn answered(run: &Run<'_>, messages: &[Message], at: Micros) -> (String, String) {
     let time = |at: u64| run.micros(SimTime(at));
     let waited = messages
@@ -218,7 +219,7 @@ mod tests {
 
     #[test]
     fn a_hill_has_a_top_and_an_end() {
-        // One message each second is made at once with its answer, and 200 wait from 5 s until 9 s.
+        // One message per second is acknowledged immediately, and 200 are pending from 5 s to 9 s.
         let calm: Vec<Micros> = (0..20).map(|second| second * 1_000_000).collect();
         let many = (0..200).map(|n| 5_000_000 + n * 1_000);
         let curve = Curve::new(
@@ -228,7 +229,7 @@ mod tests {
         assert_eq!((curve.most(), curve.at(4_999_999), curve.at(8_500_000)), (201, 0, 200));
         let hills = curve.hills();
         assert_eq!(hills.len(), 1, "{hills:?}");
-        // Six are not yet more than there are in a calm second.
+        // Six pending messages are still within the normal level.
         assert_eq!((hills[0].from, hills[0].over), (5_005_000, Some(9_000_000)));
     }
 }

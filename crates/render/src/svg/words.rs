@@ -1,4 +1,4 @@
-//! Figures and lists as people write them, in the words of the page.
+//! Formats numbers, durations and lists as the page does.
 
 use super::spans::Micros;
 
@@ -7,7 +7,7 @@ pub fn exactly(at: Micros) -> String {
     format!("{:.3} s", at as f64 / 1e6)
 }
 
-/// `9.3 s`, `8 ms` or `0.4 ms`: how long something takes.
+/// Formats a duration: `9.3 s`, `8 ms` or `0.4 ms`.
 pub fn lasting(time: Micros) -> String {
     let ms = time as f64 / 1e3;
     if time >= 99_500 {

@@ -1,5 +1,5 @@
-//! A cluster of nodes that are configured one by one, with hosts of their own: `broker-1` listens at `broker-1:9092`,
-//! wherever that really is on this machine.
+//! A cluster of individually configured nodes with virtual host names: `broker-1` listens at `broker-1:9092`,
+//! which is mapped to a real port of this machine.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
@@ -19,22 +19,21 @@ use crate::net::{Bound, bind};
 use crate::network::Network;
 use crate::{Observer, StorageError, UpError, seed};
 
-/// A node, and its configuration.
+/// A node and its configuration.
 #[derive(Clone, Debug)]
 pub struct GivenNode {
-    /// Its name, which is also that of its host.
+    /// Also the node's host name.
     pub name: String,
-    /// Whether it is a broker.
     pub broker: bool,
-    /// What its `server.properties` says. Its paths are those of its own disk.
+    /// Contents of its `server.properties`. Paths refer to the node's own disk.
     pub config: NodeConfig,
-    /// What it is formatted with.
+    /// Cluster identity with which the node is formatted.
     pub cluster: NewCluster,
 }
 
 impl Cluster {
-    /// Starts these nodes on free ports, with new disks: directories named like them, in a temporary one that goes with
-    /// the cluster. They reach each other and nothing else.
+    /// Starts the nodes on free ports with new disks: one directory per node in a temporary directory that is
+    /// removed with the cluster. The nodes can reach only each other.
     pub fn of(nodes: Vec<GivenNode>, clock: Clock, observer: Option<Observer>) -> Result<Cluster, UpError> {
         raise_file_limit();
         let (dir, temporary) = directory(None)?;

@@ -1,4 +1,5 @@
-//! A whole cluster in this process: a thread for each node, which can be killed, stopped, paused and started again.
+//! A whole cluster in this process, with one thread per node. Nodes can be killed, stopped, paused and
+//! restarted.
 
 mod given;
 
@@ -28,15 +29,15 @@ use crate::node::{Command, Running, Start, start};
 use crate::{NodeError, Observer, StorageError, UpError, lock, seed};
 pub use given::GivenNode;
 
-/// A broker may hand over its leadership for so long before it is ended.
+/// Time that a broker gets to hand over its leadership before it is killed.
 const STOP: Duration = Duration::from_secs(30);
-/// A started node is waited for so long; it goes on starting after that.
+/// Maximum time to wait for a started node; it continues to start after that.
 const READY: Duration = Duration::from_secs(30);
 
-/// A node answers between two inputs.
+/// Maximum time to wait for a node's metrics; it responds between two inputs.
 const MEASURE: Duration = Duration::from_secs(1);
 
-/// What `highwater up` decides itself.
+/// Settings that `highwater up` manages and users cannot override.
 const DECIDED: [&str; 12] = [
     "node.id",
     "broker.id",
@@ -52,22 +53,22 @@ const DECIDED: [&str; 12] = [
     "log.dirs",
 ];
 
-/// Which cluster to run.
+/// Configuration of a cluster.
 #[derive(Clone, Default)]
 pub struct ClusterSpec {
-    /// How many brokers; if absent, as many as the directory holds, or 3.
+    /// Number of brokers; defaults to those in the directory, or 3.
     pub brokers: Option<u32>,
-    /// How many controllers; if absent, as many as the directory holds, or 1.
+    /// Number of controllers; defaults to those in the directory, or 1.
     pub controllers: Option<u32>,
-    /// Where its files are; if absent, in a temporary directory that goes with it.
+    /// Data directory; defaults to a temporary one that is removed with the cluster.
     pub dir: Option<PathBuf>,
-    /// The first broker's port; the others follow. 0: any free ones.
+    /// Port of the first broker; the other nodes get the following ones. 0 selects free ports.
     pub port: u16,
     /// Settings of all nodes.
     pub settings: SortedMap<String, String>,
-    /// Hears what happens.
+    /// Receives the events of all nodes.
     pub observer: Option<Observer>,
-    /// Whether its nodes count what they do, for [`crate::metrics`].
+    /// Whether the nodes collect counters for [`crate::metrics`].
     pub measured: bool,
 }
 
@@ -78,13 +79,13 @@ struct Member {
     /// One for each listener.
     ports: Vec<u16>,
     config: NodeConfig,
-    /// The directory that its paths are relative to.
+    /// Directory that the node's paths are relative to.
     root: PathBuf,
     medium: Arc<Medium>,
     running: Mutex<Option<Running>>,
 }
 
-/// A cluster that runs. Dropping it kills its nodes.
+/// A running cluster. Dropping it kills its nodes.
 pub struct Cluster {
     members: Vec<Member>,
     board: Arc<Board>,
@@ -93,25 +94,24 @@ pub struct Cluster {
     observer: Option<Observer>,
     measured: bool,
     dir: PathBuf,
-    /// Nobody else may use its directory meanwhile.
+    /// Keeps other processes out of the directory.
     _lock: Option<File>,
-    /// Removed last, when no node writes any more.
+    /// Declared last so that it is removed only after all nodes have stopped writing.
     temporary: Option<TempDir>,
 }
 
-/// What people see of a node.
+/// Status of a node, for display.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeStatus {
-    /// `broker-1`.
+    /// For example `broker-1`.
     pub name: Arc<str>,
-    /// Its port on `localhost`.
+    /// Port on `localhost`.
     pub port: u16,
-    /// Where it stands.
     pub phase: Phase,
 }
 
 impl Cluster {
-    /// Starts all nodes. Whatever can be refused is refused before anything is written.
+    /// Starts all nodes. All validation happens before anything is written.
     pub fn up(spec: ClusterSpec) -> Result<Cluster, UpError> {
         raise_file_limit();
         if let Some(name) = DECIDED.iter().find(|name| spec.settings.contains_key(**name)) {
@@ -160,17 +160,17 @@ impl Cluster {
         })
     }
 
-    /// The links between its nodes.
+    /// Returns the network between the nodes.
     pub fn network(&self) -> &Arc<Network> {
         &self.network
     }
 
-    /// Where its files are.
+    /// Returns the data directory.
     pub fn dir(&self) -> &Path {
         &self.dir
     }
 
-    /// All nodes, brokers first.
+    /// Returns the status of all nodes, brokers first.
     pub fn status(&self) -> Vec<NodeStatus> {
         let status = |(at, member): (usize, &Member)| NodeStatus {
             name: member.name.clone(),
@@ -180,12 +180,12 @@ impl Cluster {
         self.members.iter().enumerate().map(status).collect()
     }
 
-    /// Ends a node as kill -9 does: nothing is handed over, nothing more is written.
+    /// Terminates a node like kill -9: no leadership handover and no further writes.
     pub fn kill(&self, name: &str) -> Result<(), NodeError> {
         self.end_at_once(name, |_| Ok(()))
     }
 
-    /// Takes the power from a node: it is killed, and what it had not synced is lost.
+    /// Simulates a power loss: kills a node and discards its unsynced data.
     pub fn power_off(&self, name: &str) -> Result<(), NodeError> {
         self.end_at_once(name, |member| {
             let Member { config, root, medium, .. } = member;
@@ -197,10 +197,10 @@ impl Cluster {
         })
     }
 
-    /// Kills a node, and does something before anybody can start it again.
+    /// Kills a node and runs `then` before the node can be started again.
     fn end_at_once(&self, name: &str, then: fn(&Member) -> Result<(), NodeError>) -> Result<(), NodeError> {
         let at = self.find(name)?;
-        // Held until its files are closed: nobody starts it again before.
+        // Held until the node's files are closed, so that it cannot be restarted earlier.
         let mut running = self.running(at);
         let node = running.take().filter(|_| !self.board.get(at).has_ended());
         let node = node.ok_or_else(|| NodeError::NotRunning(name.to_owned()))?;
@@ -209,7 +209,8 @@ impl Cluster {
         then(&self.members[at])
     }
 
-    /// Stops a node as SIGTERM does: a broker hands its leadership over first. One that cannot is ended after half a minute.
+    /// Stops a node like SIGTERM: a broker first hands over its leadership, and is killed if that takes over
+    /// 30 seconds.
     pub fn stop(&self, name: &str) -> Result<(), NodeError> {
         let at = self.find(name)?;
         let mut running = self.running(at);
@@ -221,7 +222,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Starts a node that does not run, and waits until it serves.
+    /// Starts a stopped node and waits until it is serving.
     pub fn start(&self, name: &str) -> Result<(), NodeError> {
         let at = self.find(name)?;
         self.begin(name)?;
@@ -235,7 +236,7 @@ impl Cluster {
         }
     }
 
-    /// Starts a node that does not run, and waits for nothing.
+    /// Starts a stopped node without waiting for it.
     pub fn begin(&self, name: &str) -> Result<(), NodeError> {
         let at = self.find(name)?;
         let mut running = self.running(at);
@@ -252,12 +253,12 @@ impl Cluster {
         Ok(())
     }
 
-    /// Lets a node stand still, as SIGSTOP does: connections to it stand, and nothing is answered.
+    /// Pauses a node like SIGSTOP: its connections stay open, but it does not respond.
     pub fn pause(&self, name: &str) -> Result<(), NodeError> {
         self.signal(name, Command::Pause, |phase| *phase == Phase::Paused)
     }
 
-    /// Lets a paused node go on.
+    /// Resumes a paused node.
     pub fn resume(&self, name: &str) -> Result<(), NodeError> {
         if self.board.get(self.find(name)?) != Phase::Paused {
             return Err(NodeError::NotPaused(name.to_owned()));
@@ -265,7 +266,7 @@ impl Cluster {
         self.signal(name, Command::Resume, |phase| *phase != Phase::Paused)
     }
 
-    /// Stops all nodes in order: brokers first, then the controllers that they need for it.
+    /// Stops all nodes gracefully: first the brokers, then the controllers that they need for their shutdown.
     pub fn stop_all(&self) {
         for brokers in [true, false] {
             let members = self.members.iter().enumerate().filter(|(_, member)| member.broker == brokers);
@@ -275,15 +276,15 @@ impl Cluster {
         }
     }
 
-    /// Whoever is being stopped is ended now.
+    /// Kills the nodes that are being stopped, without waiting for their graceful shutdown.
     pub fn hurry(&self) {
         self.board.hurry();
     }
 
-    /// Stops nodes together, and ends those that take too long.
+    /// Stops nodes concurrently, and kills those that exceed the timeout.
     fn end(&self, nodes: Vec<(usize, Running)>) {
         for (at, node) in &nodes {
-            // A paused node would not hear it.
+            // A paused node would not process the signal.
             node.tell(if self.board.get(*at) == Phase::Paused { Command::Kill } else { Command::Stop });
         }
         self.board.wait_unless_hurried(STOP, |phases| nodes.iter().all(|(at, _)| phases[*at].has_ended()));
@@ -310,13 +311,13 @@ impl Cluster {
     }
 
     fn running(&self, at: usize) -> MutexGuard<'_, Option<Running>> {
-        // A panic while it was held leaves a node or none: both are right.
+        // A panic under this lock leaves either `Some` or `None`, both valid, so poisoning is ignored.
         self.members[at].running.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn launch(&self, at: usize, bound: Vec<Bound>) -> std::io::Result<Running> {
         let Member { name, config, root, medium, .. } = &self.members[at];
-        // Before its thread runs: whoever waits for it must not take it for ended.
+        // Set before the thread runs, so that a waiter does not mistake the node for terminated.
         self.board.set(at, Phase::Starting);
         let start_with = Start {
             at,
@@ -343,7 +344,7 @@ impl Source for Cluster {
     fn samples(&self) -> Vec<Sample> {
         let runs = |phase: Phase| !phase.has_ended() && phase != Phase::Paused;
         let asked = self.members.iter().enumerate().filter(|(at, _)| runs(self.board.get(*at)));
-        // Nobody waits here for a node that somebody stops.
+        // Skip a node that is being stopped instead of waiting for its lock.
         let asked = asked.filter_map(|(_, member)| {
             let running = member.running.try_lock().ok()?;
             Some((member.name.clone(), running.as_ref()?.measure()))
@@ -367,11 +368,11 @@ impl Drop for Cluster {
     }
 }
 
-/// Each replica keeps some files open: as many as the operating system allows.
+/// Raises the open file limit to its maximum, since each replica keeps several files open.
 pub(crate) fn raise_file_limit() {
     use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
     let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
-    // Where this is refused, what there is must do.
+    // If this fails, continue with the current limit.
     setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).ok();
 }
 
@@ -385,7 +386,7 @@ fn bind_all(layout: &Layout, first: u16) -> Result<Vec<Bound>, UpError> {
     (0..layout.nodes.len()).map(bind).collect()
 }
 
-/// The cluster's directory, by a path that does not depend on where this process stands.
+/// Returns the cluster's directory as an absolute path, creating a temporary one if none is given.
 fn directory(dir: Option<&Path>) -> Result<(PathBuf, Option<TempDir>), UpError> {
     match dir {
         Some(dir) => {
@@ -401,12 +402,12 @@ fn directory(dir: Option<&Path>) -> Result<(PathBuf, Option<TempDir>), UpError> 
     }
 }
 
-/// Files in a temporary directory go with the cluster.
+/// Files in a temporary directory do not outlive the cluster, so they need no fsync.
 fn lasts(temporary: &Option<TempDir>) -> Lasts {
     if temporary.is_some() { Lasts::WithUs } else { Lasts::ForEver }
 }
 
-/// How others know the listeners of a node, and where they are.
+/// Returns the advertised endpoint, node name and real address of each listener.
 fn places(member: &Member) -> Vec<(Endpoint, Arc<str>, SocketAddr)> {
     let real = |port: u16| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
     let place = |(listener, port): (&ListenerSpec, &u16)| {
@@ -443,7 +444,7 @@ fn members(
     nodes().map(member).collect()
 }
 
-/// What the node's `server.properties` would hold.
+/// Returns the equivalent of the node's `server.properties`.
 fn properties(
     node: &Planned,
     port: u16,
@@ -462,7 +463,7 @@ fn properties(
         ("controller.quorum.voters", voters.to_owned()),
         ("log.dirs", dir.to_owned()),
     ];
-    // Kafka's default is 3, and 2 of them in sync.
+    // Kafka's defaults (3 replicas, 2 in sync) need three brokers.
     let internal = [
         ("offsets.topic.replication.factor", brokers.to_string()),
         ("transaction.state.log.replication.factor", brokers.to_string()),
@@ -474,7 +475,7 @@ fn properties(
     all
 }
 
-/// Formats the directories that are new, as `kafka-storage format` does, and waits until all of it is durable.
+/// Formats new directories like `kafka-storage format`, and waits until they are durable.
 fn format(layout: &Layout, members: &[Member], lasts: Lasts, clock: Clock) -> Result<(), StorageError> {
     let id = layout.cluster_id.clone().unwrap_or_else(|| random_uuid().to_text());
     let cluster = NewCluster { id, voters: None };
@@ -488,10 +489,10 @@ fn format(layout: &Layout, members: &[Member], lasts: Lasts, clock: Clock) -> Re
     disk.wait_for(&tickets).map_err(|error| disk.explain(error).into())
 }
 
-/// An id that no command line takes for an option.
+/// Returns a random id that does not start with a dash, which a command line would mistake for an option.
 pub(crate) fn random_uuid() -> Uuid {
-    let draw = || Uuid::from_random(seed()[..16].try_into().expect("half of it"));
+    let draw = || Uuid::from_random(seed()[..16].try_into().expect("a 16-byte slice converts to a 16-byte array"));
     std::iter::repeat_with(draw)
         .find(|id| !id.to_text().starts_with('-'))
-        .expect("one in 64 begins with a dash")
+        .expect("the iterator of random ids is infinite")
 }

@@ -5,7 +5,7 @@ use std::io;
 use super::VERBS;
 use crate::NodeError;
 
-const SLOW_USAGE: &str = "slow whom, and by how much? For example: slow broker-1 broker-2 200ms";
+const SLOW_USAGE: &str = "slow needs at least one node and a delay, for example: slow broker-1 broker-2 200ms";
 
 /// Why a request to a running cluster failed.
 #[derive(Debug, thiserror::Error)]
@@ -30,13 +30,13 @@ pub enum RequestError {
 /// Why a cluster refuses a command.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum CommandError {
-    #[error("nothing was asked")]
+    #[error("no command given")]
     Empty,
     #[error("{0:?} cannot be done, but {verbs}", verbs = VERBS.join(", "))]
     UnknownVerb(String),
     #[error("{0} whom? For example: {0} broker-1")]
     NoNode(String),
-    #[error("cut whom? For example: cut broker-1 broker-2")]
+    #[error("cut needs at least one node, for example: cut broker-1 broker-2")]
     CutUsage,
     #[error("{SLOW_USAGE}")]
     SlowUsage,

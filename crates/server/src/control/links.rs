@@ -1,4 +1,4 @@
-//! `cut`, `slow` and `heal`: what `highwater ctl` does to the links between nodes.
+//! The `highwater ctl` commands for links between nodes: `cut`, `slow` and `heal`.
 
 use std::time::Duration;
 
@@ -10,12 +10,13 @@ use crate::network::Fault;
 
 const MAX_DELAY: Duration = Duration::from_secs(3600);
 
-/// Whether a verb is about links.
+/// Returns true if a verb acts on links.
 pub(super) fn is_of_links(verb: &str) -> bool {
     matches!(verb, "cut" | "slow" | "heal")
 }
 
-/// Breaks links, or heals them: those from the first node that is named to the others, or to all if it stands alone.
+/// Breaks or heals the links between the first named node and the other named ones, or all others if only one
+/// is named.
 pub(super) fn change(cluster: &Cluster, verb: &str, words: &[&str]) -> Result<(), CommandError> {
     let (words, delay) = match (verb, words.split_last()) {
         ("slow", Some((last, rest))) => (rest, time(last)?),
@@ -49,13 +50,13 @@ pub(super) fn change(cluster: &Cluster, verb: &str, words: &[&str]) -> Result<()
     Ok(())
 }
 
-/// `200ms` or `1.5s`, an hour at most.
+/// Parses a duration such as `200ms` or `1.5s`, of at most one hour.
 fn time(text: &str) -> Result<Duration, CommandError> {
     let delay = wire::duration::parse(text).map(|nanos| Duration::from_nanos(nanos.0));
     delay.filter(|delay| *delay <= MAX_DELAY).ok_or_else(|| CommandError::InvalidDelay(text.to_owned()))
 }
 
-/// A line for each pair of nodes whose link is broken.
+/// Returns a line for each pair of nodes with a faulty link.
 pub(super) fn status(cluster: &Cluster) -> String {
     let faults = cluster.network().faults();
     let mut told = SortedSet::new();

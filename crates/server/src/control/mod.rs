@@ -1,7 +1,7 @@
-//! `highwater ctl`: asking a cluster that runs in another process of the same user.
+//! `highwater ctl`: controls a cluster that runs in another process of the same user.
 //!
-//! A cluster listens on a socket file, named by its first port, in a directory that only its user may enter. One line is
-//! the question (`kill broker-1`); the answer begins with a line `ok` or `error`.
+//! A cluster listens on a Unix socket, named after its first port, in a directory that only its user can
+//! access. A request is one line (`kill broker-1`); the response starts with a line `ok` or `error`.
 
 mod error;
 mod links;
@@ -20,16 +20,17 @@ use crate::cluster::{Cluster, NodeStatus};
 use error::CommandError;
 pub use error::RequestError;
 
-/// A question is shorter than this.
+/// Maximum length of a request, in bytes.
 const LONGEST: u64 = 4096;
-/// Whoever connects asks at once.
+/// Time within which a client must send its request.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// What can be asked for.
+/// Supported commands.
 pub const VERBS: [&str; 10] =
     ["status", "kill", "power-off", "stop", "start", "pause", "resume", "cut", "slow", "heal"];
 
-/// The directory of socket files: `$XDG_RUNTIME_DIR`, or one of this user's own in the temporary directory.
+/// Returns the directory of the socket files: a per-user one in `$XDG_RUNTIME_DIR` or the temporary
+/// directory.
 fn directory() -> io::Result<PathBuf> {
     let user = rustix::process::getuid().as_raw();
     let base = std::env::var_os("XDG_RUNTIME_DIR").map(PathBuf::from).filter(|dir| dir.is_dir());
@@ -40,7 +41,7 @@ fn directory() -> io::Result<PathBuf> {
     }
     let meta = fs::symlink_metadata(&dir)?;
     if !meta.is_dir() || meta.uid() != user || meta.mode() & 0o077 != 0 {
-        let why = format!("{} is open to other users: remove it", dir.display());
+        let why = format!("{} is accessible to other users: remove it", dir.display());
         return Err(io::Error::new(ErrorKind::PermissionDenied, why));
     }
     Ok(dir)
@@ -50,7 +51,7 @@ fn socket(port: u16) -> io::Result<PathBuf> {
     Ok(directory()?.join(format!("{port}.sock")))
 }
 
-/// Answers questions until it is dropped.
+/// Serves control requests until it is dropped.
 pub struct Control {
     path: PathBuf,
     ended: Arc<AtomicBool>,
@@ -58,11 +59,11 @@ pub struct Control {
 }
 
 impl Control {
-    /// Begins to answer for a cluster, under its first port.
+    /// Starts serving requests for a cluster, on the socket of its first port.
     pub fn listen(cluster: Arc<Cluster>) -> io::Result<Control> {
         let port = cluster.status().first().map_or(0, |node| node.port);
         let path = socket(port)?;
-        // The port is ours, so whoever left this file is gone.
+        // This process owns the port, so an existing socket file is stale.
         match fs::remove_file(&path) {
             Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
             _ => {}
@@ -77,10 +78,10 @@ impl Control {
                 }
                 let cluster = cluster.clone();
                 let answer = move || {
-                    // Whoever went away before the answer does not miss it.
+                    // Ignore errors from a client that disconnects early.
                     stream.and_then(|stream| answer(&cluster, stream)).ok();
                 };
-                // Without a thread for it, the question is not answered, and whoever asked is told so by the end.
+                // If no thread can be spawned, the client sees the connection close without a response.
                 std::thread::Builder::new().name("control".into()).spawn(answer).ok();
             }
         };
@@ -92,7 +93,7 @@ impl Control {
 impl Drop for Control {
     fn drop(&mut self) {
         self.ended.store(true, Ordering::Relaxed);
-        // Its thread waits for somebody to come.
+        // Wake the thread, which is blocked in `accept`.
         let woken = UnixStream::connect(&self.path).is_ok();
         fs::remove_file(&self.path).ok();
         if let Some(thread) = self.thread.take().filter(|_| woken) {
@@ -135,7 +136,7 @@ fn carry_out(cluster: &Cluster, words: &[&str]) -> Result<String, CommandError> 
     Ok(status(cluster))
 }
 
-/// A line for each node, and for each link that is broken.
+/// Returns a line for each node and for each faulty link.
 pub fn status(cluster: &Cluster) -> String {
     let nodes = cluster.status();
     let width = nodes.iter().map(|node| node.name.len()).max().unwrap_or(0);
@@ -143,7 +144,7 @@ pub fn status(cluster: &Cluster) -> String {
     nodes.iter().map(line).collect::<String>() + &links::status(cluster)
 }
 
-/// Asks the cluster whose first broker has this port, and waits for its answer.
+/// Sends a request to the cluster whose first broker has this port, and waits for the response.
 pub fn ask(port: u16, words: &[String]) -> Result<String, RequestError> {
     let path = socket(port).map_err(RequestError::SocketDir)?;
     let mut stream = UnixStream::connect(path).map_err(|_| RequestError::NoCluster(port))?;

@@ -1,8 +1,8 @@
-//! The files that a node has open, and their descriptors.
+//! A node's open files and their descriptor cache.
 //!
-//! A node keeps three files of each replica open, and may have thousands of replicas. The operating system gives a
-//! process some thousand descriptors, so those that nobody has used for longest are given back, and had again by the
-//! file's path when they are needed.
+//! A node keeps three files open per replica and may have thousands of replicas, but a process gets only a
+//! few thousand descriptors. The least recently used descriptors are therefore closed, and reopened by path
+//! on demand.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{File, OpenOptions};
@@ -12,18 +12,18 @@ use std::sync::Arc;
 
 use broker_core::disk::FileId;
 
-/// A node keeps so many descriptors at most.
+/// Maximum number of descriptors per node.
 const MOST: usize = 1000;
-/// It keeps them for half of its open files, but for so many in any case: two of the three files of a replica are indexes,
-/// which are seldom used.
+/// A node keeps descriptors for half of its open files, but at least this many: two of a replica's three
+/// files are rarely used indexes.
 const FEW: usize = 100;
 
 struct Open {
     path: String,
     descriptor: Option<Arc<File>>,
-    /// It was used since somebody last looked for room.
+    /// True if the file was used since the last eviction pass.
     used: bool,
-    /// What was opened is no longer what is at its path: its descriptor cannot be had again.
+    /// True if the path no longer refers to this file, so that its descriptor cannot be reopened.
     pinned: bool,
 }
 
@@ -62,14 +62,14 @@ impl Files {
     }
 
     pub(super) fn close(&mut self, file: FileId) {
-        let was = self.all.remove(&file.0).expect("a file is closed once");
+        let was = self.all.remove(&file.0).expect("only an open file is closed");
         self.by_path.remove(&(was.path, file.0));
         self.descriptors -= usize::from(was.descriptor.is_some());
     }
 
-    /// The descriptor of an open file.
+    /// Returns the descriptor of an open file, reopening it if necessary.
     pub(super) fn get(&mut self, file: FileId) -> io::Result<Arc<File>> {
-        let known = self.all.get_mut(&file.0).expect("an open file of this node");
+        let known = self.all.get_mut(&file.0).expect("the file id refers to an open file of this node");
         known.used = true;
         if let Some(descriptor) = &known.descriptor {
             return Ok(descriptor.clone());
@@ -81,15 +81,15 @@ impl Files {
         Ok(descriptor)
     }
 
-    /// Gives descriptors back, if there are too many: those that were not used for longest, but never this one.
+    /// Closes the least recently used descriptors if there are too many, but never that of `keep`.
     fn make_room(&mut self, but: u64) {
         let most = self.most.min(FEW.max(self.all.len() / 2));
         if self.descriptors <= most {
             return;
         }
-        // Some more than one, since all files are looked at for it.
+        // Evict several at once, since each pass scans all files.
         let enough = most - most / 4;
-        // Whoever was used is passed over once.
+        // Second-chance eviction: a recently used file is skipped once.
         for _ in 0..2 {
             for (_, file) in self.all.iter_mut().filter(|(id, file)| **id != but && !file.pinned) {
                 if self.descriptors <= enough {
@@ -102,7 +102,7 @@ impl Files {
         }
     }
 
-    /// The open files at a path or below it.
+    /// Returns the open files at or below a path.
     fn below(&self, path: &str) -> Vec<u64> {
         let dir = format!("{path}/");
         let itself = self.by_path.range((path.to_owned(), 0)..=(path.to_owned(), u64::MAX));
@@ -110,22 +110,23 @@ impl Files {
         itself.chain(inside).map(|(_, id)| *id).collect()
     }
 
-    /// A path is another one now.
+    /// Updates the paths of open files after a rename.
     pub(super) fn renamed(&mut self, from: &str, to: &str) {
         for id in self.below(from) {
-            let file = self.all.get_mut(&id).expect("it has a path");
+            let file = self.all.get_mut(&id).expect("every id in the path index is an open file");
             let new = format!("{to}{}", &file.path[from.len()..]);
             self.by_path.remove(&(std::mem::replace(&mut file.path, new.clone()), id));
             self.by_path.insert((new, id));
         }
     }
 
-    /// What is at a path is about to go, or to be replaced: who has it open keeps it.
+    /// Pins the open files at or below a path that is about to be removed or replaced, so that they stay
+    /// usable.
     pub(super) fn pin(&mut self, path: &str) {
         for id in self.below(path) {
-            // What cannot be opened is gone already.
+            // A file that cannot be opened is already gone.
             let had = self.get(FileId(id)).is_ok();
-            self.all.get_mut(&id).expect("it has a path").pinned = had;
+            self.all.get_mut(&id).expect("every id in the path index is an open file").pinned = had;
         }
     }
 }

@@ -1,8 +1,9 @@
-//! Making things durable, on threads of their own.
+//! Background threads that make writes durable.
 //!
-//! A thread takes all requests that wait and carries them out together: first the contents of replaced files, then
-//! their names, then the directories. What costs is the journal of the file system, and that is written once for all of
-//! them: 200 replaced files took 1,100 ms one after the other and 25 ms together (ext4 on a virtual disk).
+//! A thread takes all queued requests and executes them as a group: first the contents of replaced files,
+//! then their renames, then the directories. The main cost is the file system's journal, which is then
+//! written once for the group: 200 replaced files took 1,100 ms one by one and 25 ms together (ext4 on a
+//! virtual disk).
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -19,32 +20,32 @@ use bytes::Bytes;
 
 use super::medium::Medium;
 
-/// From so many files on, the whole file system is flushed instead of each of them.
+/// Number of files from which the whole file system is synced instead of each file.
 const MANY: usize = 8;
-/// So many requests are carried out together at most: who waits for the first does not wait for ever.
+/// Maximum number of requests per group, which bounds the latency of the first.
 const BATCH: usize = 4096;
 
-/// How long what a disk holds is needed.
+/// Whether writes are synced to the storage device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Lasts {
-    /// Longer than the power of this machine.
+    /// The data must survive a power loss of this machine.
     ForEver,
-    /// As long as this process: then the page cache is as good as the medium, and nobody waits for that.
+    /// The data is needed only while this process lives, so the page cache suffices.
     WithUs,
 }
 
-/// What is to be made durable.
+/// Data to make durable.
 #[derive(Debug)]
 pub(super) enum Job {
-    /// What was written to an open file.
+    /// The contents of an open file.
     File(Arc<File>),
-    /// The names in directories.
+    /// The entries of directories.
     Dirs(Vec<PathBuf>),
-    /// A whole small file, then its name, then the directories above it that are new.
+    /// A complete small file, then its name, then its new parent directories.
     Replace { path: PathBuf, content: Bytes, above: Vec<PathBuf> },
 }
 
-/// A request, with the path by which the disk knows it.
+/// A flush request; `key` is the path under which the disk tracks it.
 #[derive(Debug)]
 pub(super) struct Request {
     pub ticket: Ticket,
@@ -52,7 +53,7 @@ pub(super) struct Request {
     pub job: Job,
 }
 
-/// Its end.
+/// Result of a flush request.
 #[derive(Debug)]
 pub(super) struct Done {
     pub ticket: Ticket,
@@ -60,8 +61,8 @@ pub(super) struct Done {
     pub result: Result<(), Arc<io::Error>>,
 }
 
-/// A thread that makes things durable. Dropping it is the end of a process: what has not begun is not done any more, and
-/// nothing is written after it.
+/// A flush thread. Dropping it acts like the end of a process: requests that have not started are discarded,
+/// and nothing is written afterwards.
 #[derive(Debug)]
 pub(super) struct Flusher {
     requests: Option<Sender<Request>>,
@@ -86,9 +87,9 @@ impl Flusher {
     }
 
     pub(super) fn request(&self, request: Request) {
-        let requests = self.requests.as_ref().expect("there until it is dropped");
-        // Its thread ends before it only if it panicked, and then nothing may be taken for durable.
-        requests.send(request).expect("the thread that makes things durable runs");
+        let requests = self.requests.as_ref().expect("the sender is removed only in drop");
+        // The thread exits early only if it panicked, and then nothing may be reported as durable.
+        requests.send(request).expect("the flush thread runs until the flusher is dropped");
     }
 }
 
@@ -97,7 +98,7 @@ impl Drop for Flusher {
         self.ended.store(true, Ordering::Relaxed);
         self.requests = None;
         if let Some(thread) = self.thread.take() {
-            // It has told its panic itself.
+            // A panic of the thread has already been printed.
             thread.join().ok();
         }
     }
@@ -129,7 +130,7 @@ fn work(
 
 type Results = Vec<Result<(), Arc<io::Error>>>;
 
-/// Carries requests out together. A request fails with the first thing of it that fails.
+/// Executes a group of requests. A request fails with the error of its first failing step.
 fn flush(batch: &[Request], lasts: Lasts, medium: &Medium) -> Results {
     let mut results: Results = batch.iter().map(|_| Ok(())).collect();
     let last: BTreeMap<&Path, usize> = replaced(batch).map(|(at, path, _)| (path, at)).collect();
@@ -143,17 +144,17 @@ fn flush(batch: &[Request], lasts: Lasts, medium: &Medium) -> Results {
                 Ok(file) => files.push((at, Arc::new(file))),
                 Err(error) => results[at] = Err(Arc::new(error)),
             },
-            // A later content takes its place before anybody could have seen it.
+            // A later replacement of the same path supersedes this one before it becomes visible.
             Job::Replace { .. } | Job::Dirs(_) => {}
         }
     }
-    // What is written meanwhile may miss the sync.
+    // Record the lengths first, since data written during the sync may not be covered by it.
     let before: Vec<_> = files.iter().map(|(at, file)| (*at, file.metadata())).collect();
     if lasts == Lasts::ForEver {
         sync(&files, &mut results);
     }
     for (_, meta) in before.iter().filter(|(at, _)| results[*at].is_ok()) {
-        // One that cannot tell its length stays as durable as it was.
+        // If the length is unknown, the previous durable length stays.
         meta.iter().for_each(|meta| medium.synced(meta));
     }
     for (at, path, _) in replaced(batch) {
@@ -173,7 +174,7 @@ fn flush(batch: &[Request], lasts: Lasts, medium: &Medium) -> Results {
     if lasts == Lasts::ForEver {
         sync_dirs(&dirs, &mut results);
     }
-    // Who was overtaken is as durable as who overtook it.
+    // A superseded replacement gets the result of the one that superseded it.
     for (at, path, _) in replaced(batch) {
         if !is_last(at, path) {
             results[at] = results[last[path]].clone();
@@ -189,7 +190,7 @@ fn replaced(batch: &[Request]) -> impl Iterator<Item = (usize, &Path, &Bytes)> {
     })
 }
 
-/// As Kafka names it, so that a file that a crash left behind is overwritten by the next.
+/// Returns Kafka's name for the temporary file, so that one left by a crash is overwritten by the next.
 pub(super) fn temporary(path: &Path) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(".tmp");
@@ -202,7 +203,7 @@ fn write(path: &Path, content: &[u8]) -> io::Result<File> {
     Ok(file)
 }
 
-/// Opens each directory once and flushes it for all who asked.
+/// Opens each directory once and syncs it for all requests that need it.
 fn sync_dirs(dirs: &[(usize, &Path)], results: &mut Results) {
     let mut opened: BTreeMap<&Path, Result<Arc<File>, Arc<io::Error>>> = BTreeMap::new();
     let mut files = Vec::new();
@@ -215,10 +216,10 @@ fn sync_dirs(dirs: &[(usize, &Path)], results: &mut Results) {
     sync(&files, results);
 }
 
-/// Open files, by where they are in memory, and who asked for each.
+/// Open files, keyed by address, with the indexes of the requests for each.
 type Askers<'a> = BTreeMap<*const File, (&'a Arc<File>, Vec<usize>)>;
 
-/// Flushes open files, each once, for those who asked; many of one file system together.
+/// Syncs each file once for all its requests; many files of one file system are synced together.
 fn sync(files: &[(usize, Arc<File>)], results: &mut Results) {
     let mut systems: BTreeMap<u64, Askers<'_>> = BTreeMap::new();
     for (at, file) in files {
@@ -232,7 +233,7 @@ fn sync(files: &[(usize, Arc<File>)], results: &mut Results) {
     }
     for files in systems.into_values() {
         let together =
-            if files.len() >= MANY { sync_system(files.values().next().expect("many").0) } else { None };
+            if files.len() >= MANY { sync_system(files.values().next().expect("the length check above implies at least one file").0) } else { None };
         for (file, askers) in files.into_values() {
             let result = match &together {
                 Some(result) => result.clone(),
@@ -247,7 +248,7 @@ fn sync(files: &[(usize, Arc<File>)], results: &mut Results) {
     }
 }
 
-/// Flushes the whole file system of a file, where the operating system can.
+/// Syncs the whole file system of a file, if the operating system supports that.
 #[cfg(target_os = "linux")]
 fn sync_system(file: &File) -> Option<Result<(), Arc<io::Error>>> {
     Some(rustix::fs::syncfs(file).map_err(|e| Arc::new(e.into())))

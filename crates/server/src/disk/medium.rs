@@ -1,7 +1,7 @@
-//! What a loss of power would leave of each file: its bytes up to the last sync that has ended.
+//! Tracks the part of each file that would survive a power loss: its bytes up to the last completed sync.
 //!
-//! A killed node loses nothing, since its files stay in the page cache. So whoever wants to see what a loss of power
-//! does must cut the files back. Their names stay, as most file systems keep them.
+//! A killed node loses nothing, since its files stay in the page cache, so a simulated power loss has to
+//! truncate the files. Their names are kept, as on most file systems.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, Metadata, OpenOptions};
@@ -10,10 +10,10 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
-/// A file, whatever its name is: its device and its inode.
+/// Device and inode, which identify a file regardless of its name.
 type Inode = (u64, u64);
 
-/// How much of each file is durable. A file that no node has opened is durable as it is.
+/// Durable length of each file. A file that no node has opened counts as fully durable.
 #[derive(Debug, Default)]
 pub struct Medium(Mutex<BTreeMap<Inode, u64>>);
 
@@ -23,11 +23,12 @@ fn inode(meta: &Metadata) -> Inode {
 
 impl Medium {
     fn with<T>(&self, work: impl FnOnce(&mut BTreeMap<Inode, u64>) -> T) -> T {
-        // Every change is one step.
+        // Every update is a single step, so poisoning is ignored.
         work(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// What somebody finds in a file at first was there before. An empty one may have the inode of a file that is gone.
+    /// Records the contents found on first open as durable. An empty file may have reused the inode of a
+    /// deleted one.
     pub(super) fn opened(&self, file: &File) -> io::Result<()> {
         let meta = file.metadata()?;
         self.with(|durable| match meta.len() {
@@ -37,12 +38,12 @@ impl Medium {
         Ok(())
     }
 
-    /// A sync has ended. `meta` is from before it began.
+    /// Records a completed sync. `meta` must be from before the sync started.
     pub(super) fn synced(&self, meta: &Metadata) {
         self.with(|durable| durable.insert(inode(meta), meta.len()));
     }
 
-    /// What is written after this is new, even if it is as long as what was there.
+    /// Lowers the durable length after a truncation, so that data written afterwards counts as unsynced.
     pub(super) fn truncated(&self, file: &File) -> io::Result<()> {
         let meta = file.metadata()?;
         self.with(|durable| {
@@ -51,7 +52,7 @@ impl Medium {
         Ok(())
     }
 
-    /// Takes from all files below a directory what a loss of power takes. Nobody may write to them meanwhile.
+    /// Truncates all files below a directory to their durable length. No writer may be active.
     pub(crate) fn lose_power(&self, dir: &Path) -> io::Result<()> {
         for entry in fs::read_dir(dir)? {
             let entry = entry?;

@@ -1,8 +1,9 @@
-//! Real files behind the core's port `Disk`.
+//! Implementation of the core's `Disk` trait with real files.
 //!
-//! Reads and appends go to the page cache, on the node's own thread. Two more threads make things durable: one the
-//! contents of logs, one small files and names, so that a vote does not wait for a segment of a gigabyte. A replaced file
-//! is on its way for some milliseconds. Its name is there at once; whoever wants to read it meanwhile waits for it.
+//! Reads and appends go to the page cache on the node's own thread. Two more threads sync: one for log
+//! contents, and one for small files and directory entries, so that a vote does not wait for a gigabyte
+//! segment. Replacing a file takes a few milliseconds; its name is visible immediately, and opening it blocks
+//! until the replacement is done.
 
 mod files;
 mod flush;
@@ -30,17 +31,17 @@ pub use flush::Lasts;
 use flush::{Done, Flusher, Job, Request};
 pub use medium::Medium;
 
-/// So many pieces go into one call to the operating system.
+/// Maximum number of buffers per vectored write.
 const PIECES: usize = 64;
 
-/// The files below one directory, as one node uses them. Dropping it closes them, as the end of a process does.
+/// One node's files below a root directory. Dropping it closes them, like the end of a process.
 pub struct FileDisk {
     root: PathBuf,
     files: Files,
     next_ticket: u64,
-    /// Directories whose own names may not be durable yet.
+    /// Directories whose own entries may not be durable yet.
     new_dirs: BTreeSet<String>,
-    /// Replaced files that are on their way, and directories whose names are being flushed.
+    /// File replacements and directory syncs in progress, by path.
     replacing: BTreeMap<String, Ticket>,
     naming: BTreeMap<String, Ticket>,
     contents: Flusher,
@@ -48,13 +49,14 @@ pub struct FileDisk {
     done: Receiver<Done>,
     wake: Arc<dyn Fn() + Send + Sync>,
     medium: Arc<Medium>,
-    /// Ends that came while something waited for another one.
+    /// Completions that `take_synced` has not returned yet.
     ended: VecDeque<(Ticket, Result<(), DiskError>)>,
     complaints: Vec<String>,
 }
 
 impl FileDisk {
-    /// The files below `root`. `wake` is called whenever [`FileDisk::take_synced`] has something new.
+    /// Opens the files below `root`. `wake` is called whenever [`FileDisk::take_synced`] has a new
+    /// completion.
     pub fn new(
         root: impl Into<PathBuf>,
         lasts: Lasts,
@@ -80,7 +82,7 @@ impl FileDisk {
         })
     }
 
-    /// The next request that has ended: it belongs into `Input::Synced`.
+    /// Takes the next completed request, to be passed to the node as `Input::Synced`.
     pub fn take_synced(&mut self) -> Option<(Ticket, Result<(), DiskError>)> {
         while let Ok(done) = self.done.try_recv() {
             self.note(done);
@@ -88,7 +90,7 @@ impl FileDisk {
         self.ended.pop_front()
     }
 
-    /// Waits until all of these have ended, as a tool does that formats a directory.
+    /// Blocks until all these requests have completed, for example when formatting a directory.
     pub fn wait_for(&mut self, tickets: &[Ticket]) -> Result<(), DiskError> {
         let mut left: BTreeSet<Ticket> = tickets.iter().copied().collect();
         while !left.is_empty() {
@@ -109,7 +111,7 @@ impl FileDisk {
         crate::WriteError { error, detail: self.take_complaints().pop() }
     }
 
-    /// What the operating system said where the core knows only that it failed: for people.
+    /// Takes the operating system's error messages, for users; the core sees only the kind of error.
     pub fn take_complaints(&mut self) -> Vec<String> {
         std::mem::take(&mut self.complaints)
     }
@@ -148,33 +150,33 @@ impl FileDisk {
     }
 
     fn wait(&mut self) {
-        let done = self.done.recv().expect("its threads run as long as the disk");
+        let done = self.done.recv().expect("the flush threads run until the disk is dropped");
         self.note(done);
     }
 
-    /// Waits until no replaced file is on its way to `path`.
+    /// Blocks until no replacement of `path` is in progress.
     fn settle(&mut self, path: &str) {
         while self.replacing.contains_key(path) {
             self.wait();
         }
     }
 
-    /// The names of replaced files that are on their way into a directory.
+    /// Returns the names of the files in a directory whose replacement is in progress.
     fn arriving(&self, dir: &str) -> Vec<String> {
         let dir = format!("{dir}/");
         let below = self.replacing.range(dir.clone()..).map_while(|(path, _)| path.strip_prefix(&dir));
         below.filter(|name| !name.contains('/')).map(str::to_owned).collect()
     }
 
-    /// Waits until nothing is on its way to `path` or below it: the path is about to be another one.
+    /// Blocks until no request is in progress at or below `path`, which is about to be renamed or removed.
     fn settle_names(&mut self, path: &str) {
         while is_under_way(&self.replacing, path) || is_under_way(&self.naming, path) {
             self.wait();
         }
     }
 
-    /// The directories that hold the names of new directories on the way to `path`, which itself counts. They are no
-    /// longer new: requests are carried out in their order.
+    /// Returns the parents of the new directories along `path`, including `path` itself. These no longer
+    /// count as new, since requests are executed in order.
     fn above(&mut self, path: &str) -> Vec<PathBuf> {
         let mut above = Vec::new();
         let mut at = Some(path);
@@ -192,14 +194,14 @@ impl FileDisk {
 fn is_under_way(requests: &BTreeMap<String, Ticket>, path: &str) -> bool {
     let below =
         |key: &str| key.strip_prefix(path).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
-    // Between a directory and what is in it stand its neighbours whose names go on with a character before the slash.
+    // Siblings whose names continue with a character below `/` sort between a directory and its contents.
     requests.contains_key(path)
         || requests.range(format!("{path}/")..).next().is_some_and(|(key, _)| below(key))
 }
 
 fn kind(error: &io::Error) -> DiskError {
     match error.kind() {
-        // A file is no directory: there is nothing in it.
+        // A path below a regular file does not exist.
         ErrorKind::NotFound | ErrorKind::NotADirectory => DiskError::NotFound,
         ErrorKind::AlreadyExists | ErrorKind::IsADirectory | ErrorKind::DirectoryNotEmpty => {
             DiskError::Exists
@@ -210,7 +212,7 @@ fn kind(error: &io::Error) -> DiskError {
     }
 }
 
-/// Writes all pieces at the end of a file.
+/// Appends all pieces to a file.
 fn append(mut file: &File, pieces: &[Bytes]) -> io::Result<()> {
     for pieces in pieces.chunks(PIECES) {
         let mut slices: Vec<IoSlice<'_>> = pieces.iter().map(|piece| IoSlice::new(piece)).collect();
@@ -228,7 +230,7 @@ fn append(mut file: &File, pieces: &[Bytes]) -> io::Result<()> {
     Ok(())
 }
 
-/// Reads so many bytes, into memory that nobody has cleared before.
+/// Reads exactly `len` bytes into a buffer without zeroing it first.
 fn read(file: &File, offset: u64, len: usize) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::with_capacity(len);
     while bytes.len() < len {
@@ -239,7 +241,7 @@ fn read(file: &File, offset: u64, len: usize) -> io::Result<Vec<u8>> {
             Err(error) => return Err(error.into()),
         }
     }
-    // There may be more room than was asked for.
+    // The buffer's capacity may exceed `len`.
     bytes.truncate(len);
     Ok(bytes)
 }
@@ -247,7 +249,7 @@ fn read(file: &File, offset: u64, len: usize) -> io::Result<Vec<u8>> {
 fn names(dir: &Path) -> io::Result<Vec<String>> {
     let mut names = Vec::new();
     for entry in fs::read_dir(dir)? {
-        // No name of Kafka's is anything but text.
+        // Kafka's file names are always UTF-8, so others are skipped.
         names.extend(entry?.file_name().into_string());
     }
     names.sort_unstable();
@@ -286,7 +288,8 @@ impl Disk for FileDisk {
     }
 
     fn list(&mut self, path: &str) -> Result<Vec<String>, DiskError> {
-        // Who opens thousands of logs, and writes a small file for each, would wait for the medium thousands of times.
+        // Do not wait for replacements: opening thousands of logs, each of which writes a small file, would
+        // block thousands of times.
         let mut names = names(&self.path(path)).map_err(|e| self.failed(path, &e))?;
         for name in self.arriving(path) {
             let temporary = flush::temporary(Path::new(&name));
@@ -304,7 +307,7 @@ impl Disk for FileDisk {
         if self.path(to).is_dir() {
             return Err(DiskError::Exists);
         }
-        // Who has open what was there keeps it.
+        // Keep an open file at the destination usable.
         self.files.pin(to);
         fs::rename(self.path(from), self.path(to)).map_err(|e| self.failed(from, &e))?;
         self.files.renamed(from, to);
@@ -325,7 +328,7 @@ impl Disk for FileDisk {
     }
 
     fn read(&mut self, file: FileId, offset: u64, len: usize, out: &mut Rope) -> Result<(), DiskError> {
-        // A length that comes from a damaged file must not cost memory.
+        // A length read from a corrupt file must not cause a large allocation.
         if len > 1 << 16 && self.len(file)?.saturating_sub(offset) < len as u64 {
             return Err(DiskError::Eof);
         }
@@ -346,7 +349,7 @@ impl Disk for FileDisk {
     }
 
     fn truncate(&mut self, file: FileId, len: u64) -> Result<(), DiskError> {
-        // `set_len` would make a file longer, too.
+        // `set_len` would also extend the file.
         if self.len(file)? <= len {
             return Ok(());
         }

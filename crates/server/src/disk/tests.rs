@@ -1,4 +1,4 @@
-//! Real files do what the disk in memory does, on which the core is tested.
+//! Tests that real files behave like the in-memory disk on which the core is tested.
 
 use std::time::{Duration, Instant};
 
@@ -9,12 +9,12 @@ use super::*;
 
 fn disk(root: &Path) -> FileDisk {
     let mut disk = FileDisk::new(root, Lasts::ForEver, Arc::default(), Arc::new(|| {})).unwrap();
-    // Files are closed and opened behind the node's back.
+    // Forces descriptors to be closed and reopened all the time.
     disk.files.most = 1;
     disk
 }
 
-/// Something that a node does with its disk. Paths are few, so that they meet.
+/// A disk operation. There are few paths, so that operations collide.
 #[derive(Clone, Debug)]
 enum Act {
     Mkdir(&'static str),
@@ -44,7 +44,7 @@ fn acts() -> impl Strategy<Value = Vec<Act>> {
     prop::collection::vec(act, 1..40)
 }
 
-/// Does it, and says in words what came of it.
+/// Applies an operation and describes its result.
 fn act(disk: &mut dyn Disk, act: &Act) -> String {
     let with_file = |disk: &mut dyn Disk, path: &str, create, work: &dyn Fn(&mut dyn Disk, FileId)| {
         let opened = disk.open(path, create);
@@ -66,14 +66,14 @@ fn act(disk: &mut dyn Disk, act: &Act) -> String {
             with_file(disk, path, false, &|disk, file| disk.truncate(file, u64::from(*n)).unwrap())
         }
         Act::Replace(path, n) => {
-            // The core replaces files only in directories that are there.
+            // The core replaces files only in existing directories.
             let dir = path.rsplit_once('/').unwrap().0;
             if disk.list(dir).is_ok() && disk.list(path).is_err() {
                 disk.replace(path, Bytes::from(vec![*n; 3]));
             }
             String::new()
         }
-        // Into itself, or a file onto a directory: the core does neither.
+        // The core never renames a path into itself or a file onto a directory.
         Act::Rename(from, to) if from.starts_with(to) || to.starts_with(from) || disk.exists(to) => {
             String::new()
         }
@@ -118,7 +118,7 @@ fn a_thousand_replaced_files_are_seen_at_once_and_durable_together() {
     assert_eq!(disk.read_file("data/t-999/partition.metadata").unwrap(), "version: 0");
     disk.wait_for(&tickets).unwrap();
     assert!(disk.replacing.is_empty() && disk.naming.is_empty());
-    // The last of several contents is the one that stays, and each ticket comes back.
+    // The last content wins, and every ticket completes.
     let tickets =
         ["one", "two", "three"].map(|text| disk.replace("data/f", Bytes::from_static(text.as_bytes())));
     disk.wait_for(&tickets).unwrap();
@@ -126,7 +126,7 @@ fn a_thousand_replaced_files_are_seen_at_once_and_durable_together() {
     assert_eq!(disk.list("data").unwrap().len(), 1001, "no temporary file is left");
 }
 
-/// A broker that opens thousands of logs replaces a file in each and lists the folder.
+/// A broker that opens thousands of logs replaces a file in each and lists the directory.
 #[test]
 fn nobody_waits_for_a_replaced_file_to_see_its_name() {
     let root = tempfile::tempdir().unwrap();
@@ -150,7 +150,7 @@ fn what_fails_is_told_in_the_words_of_the_operating_system() {
     let file = disk.open("d/f", true).unwrap();
     disk.append(file, &[Bytes::from_static(b"four")]).unwrap();
     let began = Instant::now();
-    // A length from a damaged file costs no memory.
+    // A length from a corrupt file causes no allocation.
     assert_eq!(disk.read(file, 0, usize::MAX / 2, &mut Rope::new()), Err(DiskError::Eof));
     assert!(began.elapsed() < Duration::from_secs(1));
     let long = "x".repeat(300);

@@ -1,7 +1,7 @@
-//! What is counted while a node works: requests, messages, bytes, changes of the ISR.
+//! Counters of a running node: requests, messages, bytes and ISR changes.
 //!
-//! Messages and changes come from the node's events. Requests and bytes are read off the frames that go over accepted
-//! connections, each of which has one request at a time.
+//! Messages and ISR changes come from the node's events. Requests and bytes are parsed from the frames of
+//! accepted connections, each of which has one request in progress at a time.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use wire::{ApiKey, ErrorCode, Message, Reader, Rope, Uuid};
 
 use super::Sample;
 
-/// `BrokerTopicMetrics`: a topic, or all together.
+/// `BrokerTopicMetrics` of one topic, or of all topics together.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Topic {
     messages_in: i64,
@@ -52,10 +52,10 @@ impl Topic {
     }
 }
 
-/// A request that has no answer yet.
+/// A request that awaits its response.
 #[derive(Debug)]
 enum Pending {
-    /// With the bytes for each partition of a topic.
+    /// With the size of each partition's records.
     Produce {
         version: i16,
         bytes: Vec<(Arc<str>, i32, i64)>,
@@ -66,16 +66,16 @@ enum Pending {
     },
 }
 
-/// What a node has counted since it was started.
+/// Counters since the node was started.
 #[derive(Debug, Default)]
 pub(crate) struct Counters {
     all: Topic,
     topics: BTreeMap<Arc<str>, Topic>,
-    /// By Kafka's name of the request, and its version.
+    /// Keyed by Kafka's request name and version.
     requests: BTreeMap<(&'static str, i16), i64>,
     isr_shrinks: i64,
     isr_expands: i64,
-    /// The accepted connections.
+    /// Accepted connections, with their pending requests.
     conns: BTreeMap<ConnId, Option<Pending>>,
 }
 
@@ -88,17 +88,15 @@ impl Counters {
         }
     }
 
-    /// Somebody connected.
     pub(crate) fn accepted(&mut self, conn: ConnId) {
         self.conns.insert(conn, None);
     }
 
-    /// A connection is gone.
     pub(crate) fn closed(&mut self, conn: ConnId) {
         self.conns.remove(&conn);
     }
 
-    /// Hears what happened in the node.
+    /// Counts an event of the node.
     pub(crate) fn event(&mut self, event: &Event) {
         match event {
             Event::RecordsAppended { partition, base_offset, log_end_offset, as_leader: true, .. } => {
@@ -111,14 +109,14 @@ impl Counters {
         }
     }
 
-    /// A frame came over a connection; on an accepted one it is a request.
+    /// Counts a received frame if it is a request, that is, on an accepted connection.
     pub(crate) fn heard(&mut self, conn: ConnId, frame: &Rope, image: &MetadataImage) {
         if !self.conns.contains_key(&conn) {
             return;
         }
         let mut reader = Reader::new(frame);
         let Ok(header) = RequestHeader::decode(&mut reader) else { return };
-        // What no API is, is answered by the node.
+        // The node itself handles unknown API keys.
         let Some(key) = header.key() else { return };
         let version = header.api_version;
         *self.requests.entry((key.name(), version)).or_default() += 1;
@@ -147,7 +145,7 @@ impl Counters {
             }
         }
         for (name, _, size) in &bytes {
-            // Nobody hears what becomes of a request that wants no answer.
+            // With acks=0 there is no response, so the bytes are counted now.
             let taken = if request.acks == 0 { *size } else { 0 };
             self.count(name, |topic| {
                 topic.produce_requests += 1;
@@ -157,7 +155,7 @@ impl Counters {
         (request.acks != 0).then_some(Pending::Produce { version, bytes })
     }
 
-    /// A frame is sent, its size before it; on an accepted connection it is an answer.
+    /// Counts a sent frame, including its size prefix, if it is the response to a pending request.
     pub(crate) fn sent(&mut self, conn: ConnId, frame: &Rope, image: &MetadataImage) {
         let Some(pending) = self.conns.get_mut(&conn).and_then(Option::take) else { return };
         let frame = frame.slice(4, frame.len().saturating_sub(4));
@@ -205,7 +203,6 @@ impl Counters {
         }
     }
 
-    /// All that was counted.
     pub(crate) fn samples(&self) -> Vec<Sample> {
         let mut samples = self.all.samples().to_vec();
         for (name, topic) in &self.topics {
@@ -221,7 +218,7 @@ impl Counters {
     }
 }
 
-/// A topic's name: newer versions tell its id only.
+/// Resolves a topic's name; newer versions carry only its id.
 fn name_of(image: &MetadataImage, name: &str, id: Uuid) -> Option<Arc<str>> {
     let topic = if name.is_empty() { image.topics.topic(id) } else { image.topics.topic_named(name) };
     topic.map(|topic| topic.name.clone())

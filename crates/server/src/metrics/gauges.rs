@@ -1,15 +1,15 @@
-//! What is measured when somebody asks: replicas, logs, and the cluster as its controllers know it.
+//! Gauges that are sampled on request: replicas, logs, and the controllers' view of the cluster.
 
 use broker_core::node::{Node, NodeState};
 use broker_core::replica::ReplicaRole;
 
 use super::Sample;
 
-/// What a node is like now.
+/// Samples the current gauges of a node.
 pub(crate) fn of_node(node: &Node) -> Vec<Sample> {
     let mut samples = Vec::new();
     if node.config().roles.broker {
-        // The numbers of Kafka's BrokerState.
+        // The values of Kafka's `BrokerState`.
         let state = match node.state() {
             NodeState::Starting => 1,
             NodeState::Running | NodeState::Fenced => 3,

@@ -1,4 +1,5 @@
-//! `GET /metrics` for Prometheus, `GET /health` for whoever watches: on this machine only, one request after the other.
+//! HTTP endpoints `GET /metrics` for Prometheus and `GET /health` for monitoring. They listen on loopback
+//! only and serve one request at a time.
 
 use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
@@ -10,34 +11,34 @@ use std::time::{Duration, Instant};
 use super::{Sample, page};
 use crate::board::Phase;
 
-/// The head of a request is shorter than this.
+/// Maximum length of a request head, in bytes.
 const LONGEST: usize = 8 << 10;
-/// Whoever connects asks at once, and takes the answer.
+/// Time within which a client must send its request, and accept the response.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-/// Nodes that can be measured.
+/// Nodes whose metrics can be served.
 pub trait Source: Send + Sync {
-    /// The name of each, and where it stands.
+    /// Returns the name and phase of each node.
     fn phases(&self) -> Vec<(Arc<str>, Phase)>;
-    /// What they count and measure. Those that stand still say nothing.
+    /// Returns the counters and gauges of the nodes. Paused nodes contribute none.
     fn samples(&self) -> Vec<Sample>;
 }
 
-/// Answers until it is dropped.
+/// Serves the endpoints until it is dropped.
 pub struct Metrics {
-    /// Its port on this machine.
+    /// Port on the loopback interface.
     pub port: u16,
     ended: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
 }
 
 impl Metrics {
-    /// Takes a port of this machine, or any free one if it is 0.
+    /// Binds a loopback port, or any free one if `port` is 0.
     pub fn bind(port: u16) -> io::Result<TcpListener> {
         TcpListener::bind((Ipv4Addr::LOCALHOST, port))
     }
 
-    /// Begins to answer for nodes at that port.
+    /// Starts serving the nodes of `source` on the listener.
     pub fn listen(listener: TcpListener, source: Arc<dyn Source>) -> io::Result<Metrics> {
         let port = listener.local_addr()?.port();
         let ended = Arc::new(AtomicBool::new(false));
@@ -47,7 +48,7 @@ impl Metrics {
                 if flag.load(Ordering::Relaxed) {
                     return;
                 }
-                // Whoever went away before the answer does not miss it.
+                // Ignore errors from a client that disconnects early.
                 stream.and_then(|stream| answer(stream, &*source)).ok();
             }
         };
@@ -59,7 +60,7 @@ impl Metrics {
 impl Drop for Metrics {
     fn drop(&mut self) {
         self.ended.store(true, Ordering::Relaxed);
-        // Its thread waits for somebody to come.
+        // Wake the thread, which is blocked in `accept`.
         let woken = TcpStream::connect((Ipv4Addr::LOCALHOST, self.port)).is_ok();
         if let Some(thread) = self.thread.take().filter(|_| woken) {
             thread.join().ok();
@@ -74,10 +75,10 @@ fn answer(mut stream: TcpStream, source: &dyn Source) -> io::Result<()> {
         (Some("GET" | "HEAD"), Some(target)) => match target.split('?').next() {
             Some("/metrics") => ("200 OK", page(&source.samples())),
             Some("/health") => health(&source.phases()),
-            _ => ("404 Not Found", "there are /metrics and /health\n".to_owned()),
+            _ => ("404 Not Found", "not found: use /metrics or /health\n".to_owned()),
         },
-        (Some(_), Some(_)) => ("405 Method Not Allowed", "only GET is answered\n".to_owned()),
-        _ => ("400 Bad Request", "this is HTTP\n".to_owned()),
+        (Some(_), Some(_)) => ("405 Method Not Allowed", "only GET and HEAD are supported\n".to_owned()),
+        _ => ("400 Bad Request", "malformed HTTP request\n".to_owned()),
     };
     let (length, sent) = (body.len(), if head.starts_with("HEAD") { "" } else { &body });
     stream.set_write_timeout(Some(PATIENCE))?;
@@ -88,7 +89,7 @@ fn answer(mut stream: TcpStream, source: &dyn Source) -> io::Result<()> {
     )
 }
 
-/// The request up to the empty line, or as much of it as came in time.
+/// Reads the request up to the empty line, subject to the size limit and the timeout.
 fn head(stream: &mut TcpStream) -> io::Result<String> {
     let begun = Instant::now();
     let (mut head, mut buffer) = (Vec::new(), [0; 1024]);
@@ -106,7 +107,7 @@ fn head(stream: &mut TcpStream) -> io::Result<String> {
     Ok(String::from_utf8_lossy(&head).into_owned())
 }
 
-/// 200 if all nodes serve, and where each stands.
+/// Returns status 200 if all nodes are serving, and a body with each node's phase.
 fn health(phases: &[(Arc<str>, Phase)]) -> (&'static str, String) {
     let serves = phases.iter().all(|(_, phase)| *phase == Phase::Running);
     let body = phases.iter().map(|(name, phase)| format!("{name} {phase}\n")).collect();

@@ -1,6 +1,5 @@
-//! What nodes count and measure, for Prometheus, under the names that Kafka's JMX exporter gives: the MBean's domain,
-//! type and name in small letters, `kafka_server_replicamanager_underreplicatedpartitions`; what is counted ends in
-//! `_total`.
+//! Node metrics for Prometheus, named as by Kafka's JMX exporter: the MBean's domain, type and name in lower
+//! case, as in `kafka_server_replicamanager_underreplicatedpartitions`. Counters end in `_total`.
 
 mod counters;
 mod gauges;
@@ -14,7 +13,7 @@ pub(crate) use counters::Counters;
 pub(crate) use gauges::of_node;
 pub use http::{Metrics, Source};
 
-/// One value.
+/// One metric value with its labels.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sample {
     name: &'static str,
@@ -27,14 +26,14 @@ impl Sample {
         Sample { name, labels: Vec::new(), value }
     }
 
-    /// The same with a label.
+    /// Adds a label.
     pub fn with(mut self, label: &'static str, value: impl ToString) -> Sample {
         self.labels.push((label, value.to_string()));
         self
     }
 }
 
-/// All values in Prometheus's text format: those of one name stand together.
+/// Renders samples in Prometheus's text format, grouped by name.
 fn page(samples: &[Sample]) -> String {
     let mut families: SortedMap<&str, Vec<&Sample>> = SortedMap::new();
     for sample in samples {
@@ -43,7 +42,7 @@ fn page(samples: &[Sample]) -> String {
     let mut page = String::new();
     for (name, samples) in families {
         let kind = if name.ends_with("_total") { "counter" } else { "gauge" };
-        // Writing into a text does not fail.
+        // Writing to a `String` cannot fail.
         let _ = writeln!(page, "# TYPE {name} {kind}");
         for sample in samples {
             let label = |(name, value): &(&str, String)| format!("{name}=\"{}\"", escaped(value));

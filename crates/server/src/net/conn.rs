@@ -1,4 +1,4 @@
-//! One connection: what came in and is not taken yet, what is to go out and is not gone yet.
+//! One connection with its receive and send buffers.
 
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind, IoSlice, Read, Write};
@@ -9,47 +9,48 @@ use mio::net::TcpStream;
 use wire::Rope;
 use wire::drive::{ConnError, Instant};
 
-/// So many pieces go into one call to the operating system.
+/// Maximum number of buffers per vectored write.
 const PIECES: usize = 64;
 
-/// What reading came to.
+/// Result of one read.
 pub(super) enum Got {
-    /// There may be more.
+    /// Bytes were read, and more may be available.
     Bytes,
-    /// Nothing is there now.
+    /// No bytes are available now.
     Nothing,
     /// The stream has ended.
     End(ConnError),
 }
 
-/// One connection. It is the operating system's buffers that give and take; this holds what does not fit.
+/// One connection. Holds the data that does not fit into the operating system's buffers.
 pub(super) struct Conn {
     pub stream: TcpStream,
-    /// Asked for, and not made yet.
+    /// True while an outbound connection is being established.
     pub connecting: bool,
-    /// Who connected to this node; absent for connections that it made itself.
+    /// Peer address of an accepted connection; `None` for an outbound one.
     pub from: Option<IpAddr>,
     pub frame_limit: usize,
     pub received: BytesMut,
     pub unsent: VecDeque<Bytes>,
     pub unsent_bytes: usize,
-    /// The peer takes less than it is sent, and the node was told.
+    /// True if the node was notified of backpressure on this connection.
     pub jammed: bool,
-    /// The operating system may have bytes for us: it says so only once.
+    /// True if bytes may be available; readiness is edge-triggered and reported only once.
     pub readable: bool,
-    /// The peer has ended the stream, or it is broken: reading goes on until it says so.
+    /// True once the peer has closed or the stream is broken; reading continues until a read reports the end.
     pub ending: bool,
-    /// It stands in the queue of those that may have a frame.
+    /// True while the connection is in the ready queue.
     pub queued: bool,
-    /// The node takes no frames of it now.
+    /// True while the node accepts no frames from it.
     pub paused: bool,
-    /// The node is done with it, or nothing behind an impossible size can be read.
+    /// True once input is ignored: the node has closed the connection, or an invalid size has made the stream
+    /// unreadable.
     pub deaf: bool,
-    /// The node is done with it: it goes when all is sent, or at this time.
+    /// Set once the node has closed the connection: it is dropped when everything is sent, or at this time.
     pub closes_by: Option<Instant>,
-    /// When something last went in or out.
+    /// Time of the last read or write.
     pub moved: Instant,
-    /// What it counts for in the memory of all connections.
+    /// Bytes currently charged to the memory limit.
     pub counted: usize,
 }
 
@@ -83,7 +84,7 @@ impl Conn {
                 Ok(n) => {
                     self.received.extend_from_slice(&scratch[..n]);
                     self.moved = now;
-                    // A read that does not fill its buffer has taken everything. What comes later is news again.
+                    // A short read has drained the socket; later data triggers a new readiness event.
                     self.readable = n == scratch.len() || self.ending;
                     Got::Bytes
                 }
@@ -97,13 +98,13 @@ impl Conn {
         }
     }
 
-    /// Takes a frame to send.
+    /// Queues a frame for sending.
     pub(super) fn send(&mut self, frame: &Rope) {
         self.unsent_bytes += frame.len();
         self.unsent.extend(frame.pieces().iter().filter(|piece| !piece.is_empty()).cloned());
     }
 
-    /// Sends as much as the operating system takes.
+    /// Writes as much as the operating system accepts.
     pub(super) fn flush(&mut self, now: Instant) -> io::Result<()> {
         while self.unsent_bytes > 0 && !self.connecting {
             let slices: Vec<IoSlice<'_>> = self.unsent.iter().take(PIECES).map(|p| IoSlice::new(p)).collect();
@@ -124,7 +125,7 @@ impl Conn {
     fn sent(&mut self, mut written: usize) {
         self.unsent_bytes -= written;
         while written > 0 {
-            let first = self.unsent.front_mut().expect("what was sent had waited");
+            let first = self.unsent.front_mut().expect("no more bytes are written than were queued");
             if first.len() > written {
                 first.advance(written);
                 return;
@@ -134,13 +135,13 @@ impl Conn {
         }
     }
 
-    /// What it holds in memory.
+    /// Returns the number of buffered bytes.
     pub(super) fn holds(&self) -> usize {
         self.received.len() + self.unsent_bytes
     }
 }
 
-/// An error of the operating system, as the core knows it.
+/// Converts an operating system error to the core's error type.
 pub(super) fn why(error: &io::Error) -> ConnError {
     match error.kind() {
         ErrorKind::ConnectionRefused => ConnError::Refused,

@@ -1,10 +1,10 @@
 //! The sockets of one node or client, on its own thread.
 //!
-//! A node is one state machine that takes one input after the other, so its sockets are polled (`mio`) by the thread on
-//! which it runs. Tasks for each connection (`tokio`) would hand every frame to another thread and back.
+//! A node is a single state machine that handles one input at a time, so its own thread polls its sockets
+//! (`mio`). A task per connection (`tokio`) would pass every frame to another thread and back.
 //!
-//! What others can cost is bounded: connections in number, frames in size, and all that waits to be read or sent in
-//! [`Limits::memory`]. Connections have their turns one after the other, one frame each.
+//! The resources that peers can consume are bounded: the number of connections, the size of frames, and the
+//! total of buffered bytes ([`Limits::memory`]). Connections are served round-robin, one frame each.
 
 mod conn;
 mod names;
@@ -34,22 +34,22 @@ use ports::Port;
 pub use ports::{Bound, bind};
 
 const WAKER: Token = Token(usize::MAX);
-/// The tokens of listeners count down from here, those of connections up from 1.
+/// Listener tokens count down from here, and connection tokens up from 1.
 const PORTS: usize = usize::MAX - 1;
-/// A closed connection has so much time to take what was sent on it.
+/// Time that a closed connection gets to deliver its unsent data.
 const LINGER: Nanos = Nanos::from_secs(5);
-/// Who holds less than this is not what fills the memory.
+/// Connections that buffer at most this many bytes are never evicted for memory.
 const SMALL: usize = 64 << 10;
 
-/// What others may cost.
+/// Limits on the resources that peers can consume.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
     /// `max.connections`.
     pub connections: usize,
     /// `max.connections.per.ip`.
     pub per_address: usize,
-    /// Bytes that all connections together may keep waiting, in and out. Beyond it the connection goes on which nothing
-    /// has moved for longest.
+    /// Maximum number of bytes buffered by all connections, in both directions. Beyond it, the connection
+    /// that has been inactive for longest is closed.
     pub memory: usize,
 }
 
@@ -59,28 +59,28 @@ impl Default for Limits {
     }
 }
 
-/// What happened on the sockets.
+/// An event on the sockets.
 #[derive(Clone, Debug)]
 pub enum News {
-    /// Somebody connected.
+    /// An inbound connection was accepted.
     Accepted { conn: ConnId, listener: Listener, peer: IpAddr },
-    /// A connection that was asked for stands.
+    /// An outbound connection was established.
     Connected(ConnId),
-    /// A connection that was asked for could not be made.
+    /// An outbound connection could not be established.
     ConnectFailed(ConnId, ConnError),
-    /// A whole frame.
+    /// A complete frame was received.
     Frame(ConnId, Rope),
-    /// A frame of this size was announced, which is above the limit.
+    /// The peer announced a frame of this size, which exceeds the limit.
     Oversized(ConnId, i32),
-    /// The peer takes less than it is sent: so many bytes wait.
+    /// Backpressure: this many bytes are still queued; 0 means drained.
     Sent(ConnId, usize),
-    /// A connection is gone.
+    /// A connection was closed.
     Closed(ConnId, ConnError),
-    /// Something that people should know.
+    /// A warning for the operator.
     Note(String),
 }
 
-/// What the operating system said of a connection.
+/// Readiness of a connection, as reported by the operating system.
 struct Woken {
     readable: bool,
     ending: bool,
@@ -96,28 +96,27 @@ pub struct Sockets {
     limits: Limits,
     ports: Vec<Port>,
     conns: BTreeMap<ConnId, Conn>,
-    /// Who connected, and how often.
+    /// Number of accepted connections per peer address.
     addresses: BTreeMap<IpAddr, usize>,
     accepted: usize,
-    /// No connection could be taken: when to try again.
+    /// Time at which to retry after `accept` has failed.
     retry_at: Option<Instant>,
     /// Connections whose host is being looked up.
     resolving: BTreeSet<ConnId>,
-    /// Connections that may have a frame, in the order of their turns.
+    /// Connections that may have a frame, in round-robin order.
     ready: VecDeque<ConnId>,
-    /// Connections that have something new to send.
+    /// Connections with newly queued data.
     to_flush: Vec<ConnId>,
-    /// How many connections were closed and still send.
+    /// Number of closed connections that are still sending.
     lingering: usize,
     news: VecDeque<News>,
     resolver: Resolver,
-    /// What all connections hold.
+    /// Bytes buffered by all connections.
     held: usize,
     scratch: Vec<u8>,
 }
 
 impl Sockets {
-    /// No sockets yet.
     pub fn new(clock: Clock, limits: Limits) -> io::Result<Sockets> {
         let poll = Poll::new()?;
         let waker = Arc::new(Waker::new(poll.registry(), WAKER)?);
@@ -143,12 +142,12 @@ impl Sockets {
         })
     }
 
-    /// Ends [`Sockets::wait`] from another thread.
+    /// Returns a waker that interrupts [`Sockets::wait`] from another thread.
     pub fn waker(&self) -> Arc<Waker> {
         self.waker.clone()
     }
 
-    /// Waits until something happens, or for so long. New connections get their ids from `ids`.
+    /// Waits for socket events or until the timeout. New connections get their ids from `ids`.
     pub fn wait(&mut self, longest: Option<Duration>, ids: &mut dyn FnMut() -> ConnId) -> io::Result<()> {
         let busy = !self.news.is_empty() || !self.ready.is_empty() || self.has_visitors();
         let sweep = (self.lingering > 0 || self.retry_at.is_some()).then_some(Duration::from_millis(500));
@@ -175,7 +174,7 @@ impl Sockets {
             }
         }
         while let Some((conn, address)) = self.resolver.next() {
-            // The node may have given it up meanwhile.
+            // The node may have closed the connection meanwhile.
             if self.resolving.remove(&conn) {
                 self.connect_to(conn, address.ok_or(ConnError::UnknownHost));
             }
@@ -185,7 +184,7 @@ impl Sockets {
         Ok(())
     }
 
-    /// What happened next. `None`: wait.
+    /// Returns the next event; `None` means that the caller should wait.
     pub fn next(&mut self) -> Option<News> {
         loop {
             if let Some(news) = self.news.pop_front() {
@@ -198,7 +197,7 @@ impl Sockets {
         }
     }
 
-    /// One connection's turn.
+    /// Takes one frame from a connection, or reads from it once.
     fn turn(&mut self, id: ConnId) -> Option<News> {
         let now = self.clock.mono();
         let conn = self.conns.get_mut(&id)?;
@@ -217,7 +216,7 @@ impl Sockets {
                 Got::Bytes => None,
                 Got::Nothing => return None,
                 Got::End(why) => {
-                    self.note_unfinished(id, "it went away");
+                    self.note_unfinished(id, "the peer disconnected");
                     self.drop_conn(id);
                     return Some(News::Closed(id, why));
                 }
@@ -229,7 +228,7 @@ impl Sockets {
         news
     }
 
-    /// Makes a connection; news of it follow.
+    /// Starts to connect; the result arrives as an event.
     pub fn connect(&mut self, conn: ConnId, to: &Endpoint) {
         match known(to) {
             Some(address) => self.connect_to(conn, Ok(address)),
@@ -255,15 +254,15 @@ impl Sockets {
         }
     }
 
-    /// Sends a frame, as soon as [`Sockets::flush`] is called.
+    /// Queues a frame for the next [`Sockets::flush`].
     pub fn send(&mut self, id: ConnId, frame: &Rope) {
-        // It may have ended before the node heard of it.
+        // The connection may have ended before the node received that event.
         let Some(conn) = self.conns.get_mut(&id).filter(|conn| conn.closes_by.is_none()) else { return };
         conn.send(frame);
         self.to_flush.push(id);
     }
 
-    /// Hands what was sent to the operating system.
+    /// Writes the queued frames to the sockets.
     pub fn flush(&mut self) {
         while let Some(id) = self.to_flush.pop() {
             self.flush_conn(id);
@@ -292,7 +291,7 @@ impl Sockets {
         self.recount(id);
     }
 
-    /// Delivers no more frames of a connection, or does again.
+    /// Pauses or resumes the delivery of a connection's frames.
     pub fn pause(&mut self, id: ConnId, paused: bool) {
         if let Some(conn) = self.conns.get_mut(&id) {
             conn.paused = paused;
@@ -300,7 +299,8 @@ impl Sockets {
         }
     }
 
-    /// Closes a connection after what was sent on it, for a reason in words. There are no more news of it.
+    /// Closes a connection once its queued data is sent; `reason` is for the warning about an incomplete
+    /// request. No further events follow.
     pub fn close(&mut self, id: ConnId, why: &str) {
         let now = self.clock.mono();
         self.resolving.remove(&id);
@@ -317,11 +317,11 @@ impl Sockets {
         }
     }
 
-    /// People should know of a peer that began a request and never came to its end.
+    /// Warns if the peer has sent only part of a request.
     fn note_unfinished(&mut self, id: ConnId, why: &str) {
         let Some(conn) = self.conns.get(&id).filter(|conn| !conn.deaf) else { return };
         if let (Some(peer), came @ 1..) = (conn.from, conn.received.len()) {
-            let text = format!("closed the connection of {peer}: {why}, after {came} bytes of a request");
+            let text = format!("closed the connection from {peer}: {why}, after {came} bytes of a request");
             self.news.push_back(News::Note(text));
         }
     }
@@ -341,7 +341,7 @@ impl Sockets {
             match (conn.stream.take_error(), conn.stream.peer_addr()) {
                 (Ok(None), Ok(_)) => {
                     conn.connecting = false;
-                    // Small requests wait for nothing. A socket that refuses this works all the same.
+                    // Disable Nagle's algorithm for small requests; the socket also works if this fails.
                     conn.stream.set_nodelay(true).ok();
                     self.news.push_back(News::Connected(id));
                 }
@@ -350,7 +350,7 @@ impl Sockets {
                     self.news.push_back(News::ConnectFailed(id, why(&error)));
                     return;
                 }
-                // Not yet.
+                // Still connecting.
                 (Ok(None), Err(_)) => return,
             }
         }
@@ -379,7 +379,8 @@ impl Sockets {
         }
     }
 
-    /// Counts again what a connection holds. If all hold too much, the one goes on which nothing has moved for longest.
+    /// Updates a connection's memory charge. While the total exceeds the limit, closes the large connection
+    /// that has been inactive for longest.
     fn recount(&mut self, id: ConnId) {
         let Some(conn) = self.conns.get_mut(&id) else { return };
         let holds = conn.holds();
@@ -393,15 +394,15 @@ impl Sockets {
             self.drop_conn(stale);
             if !told {
                 let peer = peer.map_or_else(|| "a peer".to_owned(), |peer| peer.to_string());
-                let what = if unread > 0 { "did not read its answers" } else { "did not finish its request" };
-                let why = format!("closed the connection of {peer}: it {what}, and {counted} bytes waited");
+                let what = if unread > 0 { "did not read its responses" } else { "did not finish its request" };
+                let why = format!("closed the connection from {peer}: it {what}, and {counted} bytes were buffered");
                 self.news.push_back(News::Note(why));
                 self.news.push_back(News::Closed(stale, ConnError::TimedOut));
             }
         }
     }
 
-    /// Ends closed connections whose peers do not take what was sent.
+    /// Drops closed connections whose linger time has expired.
     fn sweep(&mut self) {
         if self.lingering == 0 {
             return;

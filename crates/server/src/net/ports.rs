@@ -1,4 +1,4 @@
-//! Listening: which ports are bound, and who may come in.
+//! Listeners: binding ports and accepting connections.
 
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, Ipv6Addr, SocketAddr, TcpListener};
@@ -10,23 +10,23 @@ use wire::drive::{ConnId, Endpoint, Nanos};
 use super::conn::Conn;
 use super::{News, PORTS, Sockets, known};
 
-/// After an error, connections are taken again after this.
+/// Delay before accepting again after an error.
 const RETRY: Nanos = Nanos::from_millis(500);
 
-/// A port that is taken, and on which nobody is served yet: who connects waits.
+/// A bound port that is not served yet; incoming connections wait in its backlog.
 #[derive(Debug)]
 pub struct Bound {
     /// One for each address of the host.
     sockets: Vec<TcpListener>,
-    /// The port, also if any free one was asked for.
+    /// The actual port, even if any free one was requested.
     pub port: u16,
 }
 
-/// Takes a port. `localhost` is 127.0.0.1, and ::1 where there is one: clients try either first.
+/// Binds a port. `localhost` means 127.0.0.1 and, if available, ::1, since clients may try either first.
 pub fn bind(endpoint: &Endpoint) -> io::Result<Bound> {
     let address = match known(endpoint) {
         Some(address) => address,
-        None => return Err(io::Error::new(ErrorKind::InvalidInput, "it is no address of this machine")),
+        None => return Err(io::Error::new(ErrorKind::InvalidInput, "not an address of this machine")),
     };
     let first = TcpListener::bind(address)?;
     let port = first.local_addr()?.port();
@@ -42,18 +42,18 @@ pub fn bind(endpoint: &Endpoint) -> io::Result<Bound> {
     Ok(Bound { sockets, port })
 }
 
-/// One socket that listens.
+/// One listening socket.
 pub(super) struct Port {
     socket: mio::net::TcpListener,
     listener: Listener,
     frame_limit: usize,
     open: bool,
-    /// Somebody may stand before it: the operating system says so only once.
+    /// True if connections may be pending; readiness is edge-triggered and reported only once.
     pub waiting: bool,
 }
 
 impl Sockets {
-    /// Takes over a bound port. Nobody is let in before [`Sockets::open_ports`] says so.
+    /// Takes over a bound port. No connection is accepted until [`Sockets::open_ports`] opens it.
     pub fn listen(&mut self, bound: Bound, listener: Listener, frame_limit: usize) -> io::Result<()> {
         for socket in bound.sockets {
             socket.set_nonblocking(true)?;
@@ -65,18 +65,19 @@ impl Sockets {
         Ok(())
     }
 
-    /// Lets people in at those listeners that `is_open` names, and at no others. Connections that stand stay.
+    /// Accepts connections only on the listeners for which `is_open` is true. Established connections are not
+    /// affected.
     pub fn open_ports(&mut self, is_open: impl Fn(Listener) -> bool) {
         for port in &mut self.ports {
             let open = is_open(port.listener);
             if open != port.open {
-                // Who came before it was open still waits.
+                // Connections that arrived while the port was closed are still pending.
                 (port.open, port.waiting) = (open, open);
             }
         }
     }
 
-    /// Whether somebody waits who could be let in now.
+    /// Returns true if a pending connection could be accepted now.
     pub(super) fn has_visitors(&self) -> bool {
         !self.is_full() && self.ports.iter().any(|port| port.open && port.waiting)
     }
@@ -85,7 +86,7 @@ impl Sockets {
         self.accepted >= self.limits.connections
     }
 
-    /// Lets in who waits, while there is room.
+    /// Accepts pending connections up to the connection limit.
     pub(super) fn accept(&mut self, ids: &mut dyn FnMut() -> ConnId) {
         if self.retry_at.is_some_and(|at| at <= self.clock.mono()) {
             self.retry_at = None;
@@ -101,7 +102,7 @@ impl Sockets {
                         // Most likely no descriptors are left.
                         self.ports[at].waiting = false;
                         self.retry_at = Some(self.clock.mono() + RETRY);
-                        self.news.push_back(News::Note(format!("cannot take a connection: {error}")));
+                        self.news.push_back(News::Note(format!("cannot accept a connection: {error}")));
                     }
                 }
             }
@@ -117,15 +118,15 @@ impl Sockets {
     ) {
         let count = self.addresses.get(&peer).copied().unwrap_or(0);
         if count >= self.limits.per_address {
-            let why = format!("refused a connection of {peer}: it has {count} (max.connections.per.ip)");
+            let why = format!("refused a connection from {peer}: it already has {count} (max.connections.per.ip)");
             return self.news.push_back(News::Note(why));
         }
         let conn = ids();
         let interest = Interest::READABLE | Interest::WRITABLE;
         if let Err(error) = self.poll.registry().register(&mut stream, Token(conn.0 as usize), interest) {
-            return self.news.push_back(News::Note(format!("cannot take a connection: {error}")));
+            return self.news.push_back(News::Note(format!("cannot accept a connection: {error}")));
         }
-        // Answers wait for nothing. A socket that refuses this works all the same.
+        // Disable Nagle's algorithm for responses; the socket also works if this fails.
         stream.set_nodelay(true).ok();
         let Port { listener, frame_limit, .. } = self.ports[port];
         self.addresses.insert(peer, count + 1);

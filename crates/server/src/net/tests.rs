@@ -1,4 +1,4 @@
-//! Sockets against plain ones of the standard library, on this machine's loopback.
+//! Tests of `Sockets` against standard library sockets on the loopback interface.
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpStream as Plain};
@@ -27,7 +27,7 @@ impl Server {
         client
     }
 
-    /// Waits for the next news.
+    /// Waits for the next event.
     fn news(&mut self) -> News {
         loop {
             if let Some(news) = self.sockets.next() {
@@ -101,14 +101,14 @@ fn who_does_not_read_costs_bounded_memory() {
         server.sockets.flush();
         assert!(server.sockets.held <= limits.memory);
     }
-    // The first was told of its jam, then it went, since nothing had moved on it for longest.
+    // The first connection reported backpressure and was then closed as the longest inactive one.
     let mut closed = Vec::new();
     let mut jammed = Vec::new();
     while let Some(news) = server.sockets.next() {
         match news {
             News::Closed(conn, _) => closed.push(conn),
             News::Sent(conn, left) if left > 0 => jammed.push(conn),
-            News::Note(text) => assert!(text.contains("did not read its answers"), "{text}"),
+            News::Note(text) => assert!(text.contains("did not read its responses"), "{text}"),
             other => panic!("{other:?}"),
         }
     }

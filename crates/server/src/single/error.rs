@@ -26,7 +26,7 @@ pub enum PropertiesError {
     #[error(transparent)]
     Io(#[from] io::Error),
     /// The file exceeds the size limit.
-    #[error("this is no properties file: it has more than {LARGEST} bytes")]
+    #[error("too large for a properties file: more than {LARGEST} bytes")]
     TooLarge,
     /// The file is not in the format of Java properties.
     #[error(transparent)]
@@ -40,7 +40,7 @@ pub enum PropertiesError {
         error: io::Error,
     },
     /// The absolute path of a directory is not UTF-8.
-    #[error("{setting}: {dir} is no text")]
+    #[error("{setting}: the path of {dir} is not UTF-8")]
     DirectoryNotUtf8 {
         /// The setting that names it.
         setting: String,
@@ -59,7 +59,7 @@ pub enum PropertiesError {
         hint: &'static str,
     },
     /// A listener has a security protocol other than PLAINTEXT.
-    #[error("listeners: {listener} has the protocol {protocol}, and there is only PLAINTEXT yet")]
+    #[error("listeners: {listener} has the protocol {protocol}, but only PLAINTEXT is supported")]
     UnsupportedProtocol {
         /// The listener's name.
         listener: String,
@@ -96,7 +96,7 @@ pub enum StartError {
         endpoint: Endpoint,
     },
     /// The metadata directory has no `meta.properties`.
-    #[error("{} is not formatted: `highwater storage format` does it", .0.display())]
+    #[error("{} is not formatted: run `highwater storage format`", .0.display())]
     NotFormatted(PathBuf),
     /// A listener's port cannot be bound.
     #[error("Socket server failed to bind to {endpoint}: {error}.")]
@@ -116,7 +116,7 @@ pub enum StartError {
 pub enum FormatError {
     /// The cluster id is not a UUID in Kafka's text form.
     #[error(
-        "Cluster ID string {0} does not appear to be a valid UUID: `highwater storage random-uuid` makes one"
+        "Cluster ID string {0} does not appear to be a valid UUID: generate one with `highwater storage random-uuid`"
     )]
     InvalidClusterId(String),
     /// Neither the configuration nor an option determines the first voters.
@@ -126,7 +126,7 @@ pub enum FormatError {
     )]
     NoVoters,
     /// `--standalone` was given for a node without a controller listener.
-    #[error("--standalone is for controllers")]
+    #[error("--standalone applies only to controllers")]
     StandaloneBroker,
     /// A directory, given relative to the root, has been formatted before.
     #[error("Log directory /{0} is already formatted.")]

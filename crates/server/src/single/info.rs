@@ -1,4 +1,5 @@
-//! `highwater storage info`: what `kafka-storage info` says of a node's directories (`StorageTool.infoCommand`).
+//! `highwater storage info`: describes a node's directories like `kafka-storage info`
+//! (`StorageTool.infoCommand`).
 
 use std::fmt::Write;
 use std::fs::File;
@@ -8,10 +9,10 @@ use wire::sorted::{SortedMap, SortedSet};
 
 use super::Properties;
 
-/// What every formatted directory says of itself.
+/// Keys that every `meta.properties` must have.
 const NEEDED: [&str; 2] = ["cluster.id", "node.id"];
 
-/// What is found in a node's directories, and whether that is all right.
+/// Returns the report on a node's directories, and true if there are no problems.
 pub fn info(properties: &Properties) -> (String, bool) {
     let config = &properties.config;
     let dirs: SortedSet<String> =
@@ -36,14 +37,14 @@ pub fn info(properties: &Properties) -> (String, bool) {
     list(&mut text, ["Found log directory:", "Found log directories:"], &found);
     if let Some(meta) = first {
         let all: Vec<String> = meta.iter().map(|(name, value)| format!("{name}={value}")).collect();
-        // Writing into a text does not fail.
+        // Writing to a `String` cannot fail.
         let _ = writeln!(text, "Found metadata: {{{}}}\n", all.join(", "));
     }
     list(&mut text, ["Found problem:", "Found problems:"], &problems);
     (text, problems.is_empty())
 }
 
-/// What a directory says of itself, if it is that of the same node as another.
+/// Reads a directory's `meta.properties`, and checks that it has the same cluster and node id as `other`.
 fn look(dir: &str, other: Option<&SortedMap<String, String>>) -> Result<SortedMap<String, String>, String> {
     let path = Path::new(dir);
     if !path.is_dir() {

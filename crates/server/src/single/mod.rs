@@ -1,4 +1,4 @@
-//! One node from Kafka's own `server.properties`, and the formatting of its directories.
+//! Runs one node from Kafka's own `server.properties`, and formats its directories.
 
 mod error;
 mod info;
@@ -27,18 +27,18 @@ use crate::{Observer, StorageError, seed};
 pub use error::{FileError, FormatError, PropertiesError, StartError};
 pub use info::info;
 
-/// Settings of directories: their values may be relative to where the process stands.
+/// Settings whose values are directories, possibly relative to the working directory.
 const DIRECTORIES: [&str; 3] = ["log.dir", "log.dirs", "metadata.log.dir"];
-/// A file with more bytes is no configuration.
+/// Maximum size of a properties file, in bytes.
 const LARGEST: u64 = 1 << 20;
-/// What this server does, and the simulator does not.
+/// Settings that take effect in this server but not in the simulator.
 const IN_EFFECT: [&str; 3] = ["listener.security.protocol.map", "max.connections", "max.connections.per.ip"];
 
-/// What a `server.properties` says.
+/// A parsed `server.properties`.
 #[derive(Clone, Debug)]
 pub struct Properties {
     config: NodeConfig,
-    /// Settings that change nothing here, though they do in Kafka: a sentence each.
+    /// One warning for each setting that has an effect in Kafka but not here.
     pub warnings: Vec<String>,
 }
 
@@ -49,7 +49,7 @@ impl Properties {
         read.map_err(|error| FileError { path: path.to_owned(), error })
     }
 
-    /// Reads what a file holds.
+    /// Parses the contents of a file.
     pub fn from_text(text: impl Read) -> Result<Properties, PropertiesError> {
         Properties::parse(entries(text)?)
     }
@@ -75,7 +75,7 @@ impl Properties {
         Ok(Properties { warnings: given.iter().filter_map(idle).collect(), config })
     }
 
-    /// Whether nobody but this machine can reach its listeners. `Err` names one that others could.
+    /// Checks that all listeners are on loopback addresses. The error names one that is not.
     fn check_listeners(&self) -> Result<(), StartError> {
         for listener in &self.config.listeners {
             if !known(&listener.endpoint).is_some_and(|address| address.ip().is_loopback()) {
@@ -104,7 +104,7 @@ fn entries(text: impl Read) -> Result<SortedMap<String, String>, PropertiesError
     Ok(wire::properties::load(&bytes)?)
 }
 
-/// A listener that is to be encrypted is not served in plain text.
+/// Rejects listeners with a security protocol, rather than serving them in plaintext.
 fn plain_text_only(config: &NodeConfig) -> Result<(), PropertiesError> {
     let map = config.given.get("listener.security.protocol.map").map_or("", String::as_str);
     for listener in &config.listeners {
@@ -131,8 +131,8 @@ pub struct Single {
 }
 
 impl Single {
-    /// Takes its ports and starts it. `insecure` lets it listen where other machines reach it; `measured`: it counts what
-    /// it does, for [`crate::metrics`].
+    /// Binds the ports and starts the node. `insecure` allows listeners that other machines can reach, and
+    /// `collects_metrics` enables the counters of [`crate::metrics`].
     pub fn start(
         properties: Properties,
         insecure: bool,
@@ -144,7 +144,7 @@ impl Single {
         }
         raise_file_limit();
         let config = properties.config;
-        // The core would make the directory first.
+        // Check first, because the core would create the directory.
         let metadata = Path::new("/").join(&config.metadata.dir);
         if !metadata.join("meta.properties").exists() {
             return Err(StartError::NotFormatted(metadata));
@@ -175,17 +175,17 @@ impl Single {
         Ok(Single { board, running })
     }
 
-    /// Asks it to stop in order, as SIGTERM does.
+    /// Requests a graceful shutdown, like SIGTERM.
     pub fn stop(&self) {
         self.running.tell(Command::Stop);
     }
 
-    /// Waits until it serves or has ended.
+    /// Waits until the node is serving or has terminated.
     pub fn wait_ready(&self) -> Phase {
         self.wait(|phase| *phase == Phase::Running || phase.has_ended())
     }
 
-    /// Waits until it has ended, and says how.
+    /// Waits until the node has terminated, and returns its final phase.
     pub fn wait_ended(&self) -> Phase {
         self.wait(Phase::has_ended)
     }
@@ -206,18 +206,18 @@ impl Source for Single {
     }
 }
 
-/// How a controller whose voters are in the log begins.
+/// Initial voters of a controller with a dynamic quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FirstVoters {
-    /// The configuration names them, or nobody said.
+    /// No flag was given; the configuration may name the voters.
     Unsaid,
-    /// `--standalone`: it is the only one.
+    /// `--standalone`: this controller is the only voter.
     Standalone,
-    /// `--no-initial-controllers`: it joins others.
+    /// `--no-initial-controllers`: this controller joins an existing quorum.
     Join,
 }
 
-/// Formats the directories of a node, as `kafka-storage format` does. Returns what there is to say.
+/// Formats the directories of a node like `kafka-storage format`. Returns the text to print.
 pub fn format(properties: &Properties, cluster_id: &str, first: FirstVoters) -> Result<String, FormatError> {
     let config = &properties.config;
     if Uuid::parse(cluster_id).is_none() {
@@ -251,7 +251,7 @@ pub fn format(properties: &Properties, cluster_id: &str, first: FirstVoters) -> 
     Ok(dirs.iter().map(|dir| format!("Formatted /{dir}\n")).collect())
 }
 
-/// A new cluster's id.
+/// Returns a new cluster id.
 pub fn random_id() -> String {
     random_uuid().to_text()
 }
@@ -303,7 +303,7 @@ mod tests {
         );
         assert!(secret.unwrap_err().to_string().contains("INSIDE has the protocol SSL"));
         let old = parse("PLAINTEXT://:9092,CONTROLLER://:9093", &[("zookeeper.connect", "x")]);
-        assert!(old.unwrap_err().to_string().contains("controllers keep the metadata"));
+        assert!(old.unwrap_err().to_string().contains("controllers store the metadata"));
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! What a consumer gets at once is bounded, however much it asks for.
+//! Tests that the size of a fetch response is bounded, however much a consumer requests.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -9,7 +9,7 @@ use wire::messages::fetch_request::{FetchPartition, FetchTopic};
 
 use super::{PATIENCE, kafka, up};
 
-/// Asks a broker for 50 MB of a partition, and returns the size of its answer. All of it is read.
+/// Fetches 50 MB of a partition, reads the entire response and returns its size.
 fn size_of_answer(port: u16, topic: &'static str) -> usize {
     let partition =
         FetchPartition { partition: 0, partition_max_bytes: 50_000_000, ..FetchPartition::default() };
@@ -25,7 +25,7 @@ fn size_of_answer(port: u16, topic: &'static str) -> usize {
         }],
         ..FetchRequest::default()
     };
-    // The last version that knows topics by name.
+    // Last version that identifies topics by name.
     let frame = encode_request(12, 1, Some("greedy"), &request).unwrap();
     let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
     stream.set_read_timeout(Some(PATIENCE)).unwrap();
@@ -45,7 +45,7 @@ fn a_consumer_that_asks_for_everything_gets_four_megabytes() {
         &cluster,
         "kafka-producer-perf-test --topic large --num-records 100 --record-size 100000 --throughput -1 --command-property acks=all",
     );
-    // Who does not lead has a short answer.
+    // Brokers that are not the leader send a short response.
     let most = cluster.status()[..3].iter().map(|broker| size_of_answer(broker.port, "large")).max().unwrap();
     assert!((3 << 20..=(4 << 20) + 200).contains(&most), "{most} bytes");
 }

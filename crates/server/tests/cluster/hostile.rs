@@ -1,5 +1,5 @@
-//! Clients in bad faith beside a healthy one: each is let go with a reason that people can read, and the healthy one goes
-//! on. They are few and short-lived, and all of this is on one machine.
+//! Tests with misbehaving clients beside a healthy one: each is disconnected with a readable reason, and the
+//! healthy one continues. The connections are few, short-lived and local.
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{Ipv4Addr, TcpStream};
@@ -12,12 +12,12 @@ use server::{Cluster, ClusterSpec};
 
 use super::{PATIENCE, TOPIC, acknowledged, finish, kafka, producer, read_all, run};
 
-/// So many connections of each kind, all at once.
+/// Number of concurrent connections of each kind.
 const EACH: usize = 40;
-/// Between two bytes of somebody who sends one after the other.
+/// Delay between the bytes of a client that sends them one at a time.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// What they send first, and then nothing; and what is told of them.
+/// Bytes that each kind of client sends before it stalls, and the expected warning.
 const MANNERS: [(&[u8], &str); 7] = [
     (&[0xff; 64], "(size = -1)"),
     (&[0x7f, 0xff, 0xff, 0xff], "2147483647"),
@@ -34,14 +34,14 @@ fn connect(port: u16) -> TcpStream {
     stream
 }
 
-/// Waits until the server has closed a connection. It may have answered before.
+/// Waits until the server has closed a connection, ignoring any response before that.
 fn closed(mut stream: &TcpStream) {
     if let Err(error) = stream.read_to_end(&mut Vec::new()) {
         assert_eq!(error.kind(), ErrorKind::ConnectionReset, "the server has not closed it: {error}");
     }
 }
 
-/// Sends a request of 100 bytes, one after the other, until the server has enough of it.
+/// Sends a 100-byte request one byte at a time, until the server closes the connection.
 fn drip(port: u16) {
     let all: Vec<TcpStream> = (0..EACH).map(|_| connect(port)).collect();
     all.iter().for_each(|stream| stream.set_read_timeout(Some(PAUSE / EACH as u32)).unwrap());
@@ -67,7 +67,7 @@ fn clients_in_bad_faith_are_let_go_with_a_reason_and_a_healthy_one_goes_on() {
             Event::Warning { text } => text.clone(),
             _ => return,
         };
-        // At the end nobody listens any more.
+        // The receiver is gone at the end of the test.
         tell.send(text).ok();
     };
     let spec = ClusterSpec {
@@ -86,12 +86,12 @@ fn clients_in_bad_faith_are_let_go_with_a_reason_and_a_healthy_one_goes_on() {
         for (first, _) in MANNERS {
             scope.spawn(move || {
                 let all: Vec<TcpStream> = (0..EACH).map(|_| connect(port)).collect();
-                // Whoever is closed meanwhile cannot send the rest.
+                // The write fails on a connection that was closed meanwhile.
                 all.iter().for_each(|mut stream| drop(stream.write_all(first)));
                 all.iter().for_each(closed);
             });
         }
-        // They go away in the middle of a request.
+        // These clients disconnect in the middle of a request.
         (0..EACH).for_each(|_| connect(port).write_all(&[0, 0, 0, 9, 1]).unwrap());
         acknowledged(&healthy, 200, &mut sent);
     });
@@ -100,7 +100,7 @@ fn clients_in_bad_faith_are_let_go_with_a_reason_and_a_healthy_one_goes_on() {
         reasons
             .push(told.recv_timeout(PATIENCE).unwrap_or_else(|_| panic!("some are missing: {reasons:#?}")));
     }
-    let gone = "it went away, after 5 bytes of a request";
+    let gone = "the peer disconnected, after 5 bytes of a request";
     for why in MANNERS.iter().map(|(_, why)| *why).chain([gone]) {
         assert!(reasons.iter().filter(|reason| reason.contains(why)).count() >= EACH, "{why}: {reasons:#?}");
     }

@@ -1,4 +1,4 @@
-//! A whole cluster over real sockets and files, and our own clients against it.
+//! Tests of a whole cluster on real sockets and files, with Highwater's own clients.
 
 mod answers;
 mod hostile;
@@ -20,10 +20,10 @@ use server::{Cluster, ClusterSpec, UpError};
 use wire::drive::{Endpoint, Nanos};
 use wire::sorted::{SortedMap, SortedSet};
 
-/// Longer than anything here takes, on a busy machine too.
+/// Longer than any operation takes, even on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Sessions end soon, so that nobody waits long for a dead or a silent node, and other settings.
+/// Returns `more` plus short session timeouts, so that dead or unresponsive nodes are detected quickly.
 fn settings(more: &[(&str, &str)]) -> SortedMap<String, String> {
     let short = [
         ("broker.session.timeout.ms", "2000"),
@@ -61,7 +61,7 @@ fn kafka(cluster: &Cluster, line: &str) -> String {
     printed
 }
 
-/// A client on a thread of its own, and what happens in it.
+/// A client on its own thread, and its events.
 struct Running {
     outside: Outside,
     events: Receiver<ClientEvent>,
@@ -74,7 +74,7 @@ fn run(process: Process) -> Running {
     let (tell, events) = channel();
     let mut tell = move |told| {
         if let Told::Event(event) = told {
-            // The test may have heard enough.
+            // The test may have dropped the receiver.
             tell.send(event).ok();
         }
     };
@@ -99,7 +99,7 @@ fn producer(cluster: &Cluster, rate: u64) -> Process {
     Process::Producer(Box::new(ProducerClient::new(spec, client::Rng::from_seed([1; 32])).unwrap()))
 }
 
-/// Waits until so many more messages are acknowledged, and adds their numbers.
+/// Waits until `more` further messages are acknowledged, and adds their numbers.
 fn acknowledged(producer: &Running, more: usize, numbers: &mut SortedSet<u64>) {
     let enough = numbers.len() + more;
     while numbers.len() < enough {
@@ -111,7 +111,7 @@ fn acknowledged(producer: &Running, more: usize, numbers: &mut SortedSet<u64>) {
     }
 }
 
-/// Stops a producer and takes the rest of what was acknowledged.
+/// Stops a producer and collects its remaining acknowledgements.
 fn finish(producer: Running, numbers: &mut SortedSet<u64>) {
     producer.outside.tell(Input::Stop);
     assert_eq!(producer.thread.join().unwrap(), 0);
@@ -122,7 +122,7 @@ fn finish(producer: Running, numbers: &mut SortedSet<u64>) {
     }
 }
 
-/// The numbers of all messages in the topic, with how often each is there.
+/// Returns how often each message number occurs in the topic.
 fn read_all(cluster: &Cluster) -> SortedMap<u64, usize> {
     let spec = ReaderSpec {
         name: "reader".into(),
@@ -223,13 +223,13 @@ fn a_paused_broker_leaves_the_isr_and_comes_back() {
     cluster.resume("broker-3").unwrap();
     acknowledged(&producer, 50, &mut sent);
     cluster.stop("broker-3").unwrap();
-    assert_eq!(cluster.stop("broker-3").unwrap_err().to_string(), "broker-3 does not run");
+    assert_eq!(cluster.stop("broker-3").unwrap_err().to_string(), "broker-3 is not running");
     finish(producer, &mut sent);
     let found = read_all(&cluster);
     assert!(sent.iter().all(|number| found.contains_key(number)));
 }
 
-/// What a server at a port of this machine answers to a path.
+/// Returns the HTTP response of a local server for a path.
 fn get(port: u16, path: &str) -> String {
     let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
     write!(stream, "GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n").unwrap();
@@ -238,7 +238,7 @@ fn get(port: u16, path: &str) -> String {
     answer
 }
 
-/// Waits until the metrics of brokers 1 and 2, which lead the topic then, are so.
+/// Waits until a metric of brokers 1 and 2, which lead the topic by then, satisfies a condition.
 fn wait_for_metrics(port: u16, what: &str, are: fn(i64) -> bool) -> String {
     let begun = Instant::now();
     loop {
@@ -250,7 +250,7 @@ fn wait_for_metrics(port: u16, what: &str, are: fn(i64) -> bool) -> String {
     }
 }
 
-/// The first value of a node whose name and labels begin so.
+/// Returns a node's first value whose name and labels start with the given prefix.
 fn value(page: &str, what: &str, node: &str) -> i64 {
     let line = page.lines().find(|line| line.starts_with(what) && line.contains(&format!("node=\"{node}\"")));
     let line = line.unwrap_or_else(|| panic!("{what} of {node} is not in\n{page}"));
@@ -261,7 +261,8 @@ fn value(page: &str, what: &str, node: &str) -> i64 {
 fn a_broker_that_is_cut_off_leaves_the_isr_and_metrics_tell_it() {
     let spec = ClusterSpec {
         measured: true,
-        // The session must not end first: that takes a broker out of the ISR in another way.
+        // The session must not expire first, which would remove the broker from the ISR by a different
+        // mechanism.
         settings: [("replica.lag.time.max.ms", "2000")].map(|(k, v)| (k.to_owned(), v.to_owned())).into(),
         ..ClusterSpec::default()
     };
@@ -302,7 +303,7 @@ fn what_cannot_start_is_refused_in_a_sentence_and_writes_nothing() {
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let port = taken.local_addr().unwrap().port();
     let home = tempfile::tempdir().unwrap();
-    let refused = |spec: ClusterSpec| Cluster::up(spec).err().expect("it is refused").to_string();
+    let refused = |spec: ClusterSpec| Cluster::up(spec).err().expect("the spec is rejected").to_string();
     let new = Some(home.path().join("new"));
     let text = refused(ClusterSpec { port, dir: new.clone(), ..Default::default() });
     assert!(text.starts_with(&format!("port {port} is in use")), "{text}");
@@ -319,13 +320,13 @@ fn what_cannot_start_is_refused_in_a_sentence_and_writes_nothing() {
     assert!(!home.path().join("new").exists());
     std::fs::write(home.path().join("letters.txt"), "dear").unwrap();
     let text = refused(ClusterSpec { dir: Some(home.path().into()), ..Default::default() });
-    assert!(text.contains("holds no cluster but other files, such as letters.txt"), "{text}");
+    assert!(text.contains("holds no cluster but contains other files, such as letters.txt"), "{text}");
     for (node, id) in [("broker-1", "one"), ("broker-2", "two")] {
         std::fs::create_dir(home.path().join(node)).unwrap();
         std::fs::write(home.path().join(node).join("meta.properties"), format!("cluster.id={id}\n")).unwrap();
     }
     let text = refused(ClusterSpec { dir: Some(home.path().into()), ..Default::default() });
-    assert!(text.contains("is of cluster one, but"), "{text}");
+    assert!(text.contains("belongs to cluster one, but"), "{text}");
     assert_eq!(std::fs::read_dir(home.path()).unwrap().count(), 3);
 }
 

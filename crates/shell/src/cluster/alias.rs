@@ -1,24 +1,24 @@
 //! The names and addresses that a node has in the files from which its cluster was imported.
 
-/// What a node is called elsewhere: in the compose file or the properties file that the cluster comes from.
+/// The names and addresses of a node in the compose or properties file that the cluster was imported from.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Alias {
-    /// The node: `broker-1`.
+    /// The node's name, such as `broker-1`.
     pub node: String,
-    /// Its service, its container and its host; or its properties file.
+    /// Service, container and host name, or the name of the properties file.
     pub names: Vec<String>,
-    /// Where clients reach it: `localhost:9092`, `kafka1:19092`.
+    /// Client addresses, such as `localhost:9092` and `kafka1:19092`.
     pub addresses: Vec<String>,
 }
 
 impl Alias {
-    /// The name of its container, if it has one.
+    /// Returns the container name, if the node has one.
     pub fn container(&self) -> Option<&str> {
         let name = self.names.get(1).or(self.names.first())?;
         (!name.ends_with(".properties")).then_some(name)
     }
 
-    /// Whether a name means it. Compose puts the project before a service's name, and a number behind it.
+    /// True if `name` refers to this node. Compose names a container `PROJECT-SERVICE-1`.
     pub(super) fn is_called(&self, name: &str) -> bool {
         self.names.iter().any(|known| {
             let known = known.to_lowercase().replace('_', "-");
@@ -26,7 +26,7 @@ impl Alias {
         })
     }
 
-    /// Whether clients reach it at this address.
+    /// True if clients reach the node at this address.
     pub(super) fn is_at(&self, host: &str, port: u16) -> bool {
         self.addresses.iter().filter_map(|address| address.rsplit_once(':')).any(|(known, its)| {
             its.parse() == Ok(port) && (known == host || (is_local(known) && is_local(host)))

@@ -1,4 +1,5 @@
-//! What the clients in Kafka's tools log: warnings on standard error, in the form of Kafka's own log4j file.
+//! Client warnings of the Kafka tools, printed to standard error in the layout of Kafka's log4j
+//! configuration.
 
 use sim::runner::session_log::{LoggedWarning, SessionLog};
 use sim::world::{ProcId, World};
@@ -6,10 +7,10 @@ use wire::sorted::SortedMap;
 
 use crate::date::moment;
 
-/// A warning that comes again and again is shown so many times for each command that is typed.
+/// Maximum number of times that the same warning is shown per typed command.
 const SHOWN: u32 = 3;
 
-/// Warnings that nobody has seen yet, and how often each was seen.
+/// Warnings that have not been printed yet, and how often each text has occurred.
 #[derive(Clone, Debug, Default)]
 pub struct Log {
     waiting: SortedMap<ProcId, Vec<LoggedWarning>>,
@@ -17,19 +18,18 @@ pub struct Log {
 }
 
 impl Log {
-    /// From now on every warning is news.
+    /// Resets the repeat counts, so that every warning is shown again.
     pub fn forget(&mut self) {
         self.seen.clear();
     }
 
-    /// More warnings.
     pub fn add(&mut self, logged: Vec<LoggedWarning>) {
         for one in logged {
             self.waiting.entry(one.proc).or_default().push(one);
         }
     }
 
-    /// What a tool's library has logged since the last call, as lines.
+    /// Returns the lines that a tool's client has logged since the last call.
     pub fn lines(
         &mut self,
         world: &World,
@@ -60,7 +60,7 @@ impl Log {
             *times += 1;
             if *times > SHOWN {
                 if *times == SHOWN + 1 {
-                    text.push_str("  = note: this goes on; the same warning is not shown again here\n");
+                    text.push_str("  = note: this warning keeps repeating and is not shown again\n");
                 }
                 continue;
             }
@@ -76,12 +76,12 @@ impl Log {
         text
     }
 
-    /// Those of a process.
     fn take(&mut self, proc: ProcId) -> Vec<LoggedWarning> {
         self.waiting.remove(&proc).unwrap_or_default()
     }
 
-    /// Those of processes that nobody knows: of a command that has ended.
+    /// Takes the warnings of all processes not in `known`, which belong to a foreground command that has
+    /// exited.
     fn take_others(&mut self, known: &SortedMap<ProcId, Vec<String>>) -> Vec<LoggedWarning> {
         let others: Vec<ProcId> =
             self.waiting.keys().filter(|proc| !known.contains_key(proc)).copied().collect();
@@ -89,7 +89,7 @@ impl Log {
     }
 }
 
-/// The client that a tool's library is, as its log lines name it.
+/// Returns the log prefix of the client that a tool uses.
 fn client(tool: &str, group: Option<&str>) -> String {
     match (tool, group) {
         ("kafka-console-consumer", Some(group)) => {
@@ -103,10 +103,10 @@ fn client(tool: &str, group: Option<&str>) -> String {
     }
 }
 
-/// A warning in Kafka's words. Ours say why a connection broke; Kafka's do not.
+/// Rewrites a warning to Kafka's wording, which omits the reason why a connection failed.
 ///
-/// As long as a client knows nothing but the addresses that it was given, its library says the same in two lines. That of
-/// administrators has only the first.
+/// While a client knows only its bootstrap addresses, Kafka logs two lines for each failure. The admin client
+/// logs only the first.
 fn worded(text: &str, is_admin: bool, address: impl Fn(&str) -> String) -> Vec<String> {
     let bootstrap = |endpoint: &str, id: &str| {
         format!("Bootstrap broker {endpoint} (id: {id} rack: null isFenced: false) disconnected")
@@ -134,7 +134,7 @@ fn worded(text: &str, is_admin: bool, address: impl Fn(&str) -> String) -> Vec<S
 mod tests {
     use super::*;
 
-    /// What Kafka 4.3.1 logged when its only broker was gone.
+    /// The expected lines were logged by Kafka 4.3.1 after its only broker had stopped.
     #[test]
     fn warnings_have_kafkas_words() {
         let address = |_: &str| "broker-1/10.0.0.2:9092".to_owned();

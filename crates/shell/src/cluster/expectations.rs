@@ -1,7 +1,7 @@
-//! What somebody has seen in a session, as expectations of the file that it is saved to.
+//! Turns what the user has seen in a session into expectations for the saved scenario.
 //!
-//! A replay with the same seed holds to all of them: they are taken from the cluster at the moment at which the file has
-//! them.
+//! A replay with the same seed meets all of them, because each is taken from the cluster at the point where
+//! the file checks it.
 
 use serde_json::{Value, json};
 use sim::runner::evaluate::View;
@@ -9,10 +9,10 @@ use sim::runner::view::Look;
 
 use super::lab::Lab;
 
-/// Topics with more partitions than this are one expectation.
+/// A topic with more partitions than this gets one expectation instead of one per partition.
 const EACH: usize = 6;
 
-/// The value behind an option, in both of its forms.
+/// Returns the value of an option, given as `--option VALUE` or `--option=VALUE`.
 fn value<'a>(words: &'a [String], option: &str) -> Option<&'a str> {
     let behind =
         words.iter().zip(words.iter().skip(1)).find(|(word, _)| *word == option).map(|(_, value)| value);
@@ -20,7 +20,7 @@ fn value<'a>(words: &'a [String], option: &str) -> Option<&'a str> {
     behind.map(String::as_str).or(joined)
 }
 
-/// What a command has shown that has just ended.
+/// Returns expectations for what a command that has just exited displayed.
 pub fn by_command(lab: &Lab, words: &[String]) -> Vec<Value> {
     let has = |option: &str| words.iter().any(|word| word == option);
     match words.first().map_or("", String::as_str) {
@@ -33,13 +33,13 @@ pub fn by_command(lab: &Lab, words: &[String]) -> Vec<Value> {
     }
 }
 
-/// What a consumer has said at its end: how many messages it got.
+/// Returns an expectation for the message count that a console consumer prints on exit.
 pub fn by_consumer(name: &str, printed: &str) -> Option<Value> {
     let total = printed.lines().rfind(|line| line.starts_with("Processed a total of "))?;
     Some(json!({ "client": name, "printed": total }))
 }
 
-/// All that `status` shows.
+/// Returns expectations for everything that `status` shows.
 pub fn everything(lab: &Lab) -> Vec<Value> {
     let mut all = topics(lab, None);
     all.extend(lab.groups().iter().filter_map(|name| group(lab, name)));
@@ -92,16 +92,16 @@ fn group(lab: &Lab, name: &str) -> Option<Value> {
 }
 
 impl Lab {
-    /// Somebody has seen this just now. What was the same the last time is no news.
+    /// Records expectations for what the user has just seen, skipping those that are unchanged.
     pub fn see(&mut self, what: impl Fn(&Lab) -> Vec<Value>) -> Result<(), String> {
         if what(self).iter().all(|expect| self.knows(expect)) {
             return Ok(());
         }
-        // Everything due at this instant comes first, as before an expectation of a file.
+        // Process all due events first, as the runner does before an expectation in a file.
         self.settle()?;
         let mut news: Vec<Value> = what(self).into_iter().filter(|expect| !self.knows(expect)).collect();
         if news.is_empty() {
-            // The file must let the same things happen first.
+            // Keep one expectation, so that the replay processes the same events at this point.
             news.extend(what(self).into_iter().take(1));
         }
         let at = self.steps();
@@ -109,7 +109,7 @@ impl Lab {
         Ok(())
     }
 
-    /// Whether the last that was seen of the same subject is the same.
+    /// True if the last recorded expectation for the same subject is identical.
     fn knows(&self, expect: &Value) -> bool {
         let subject = |value: &Value| {
             value.as_object().and_then(|o| o.iter().next().map(|(k, v)| (k.clone(), v.clone())))

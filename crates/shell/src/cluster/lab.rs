@@ -1,7 +1,7 @@
-//! The cluster of a session: a world, who plays in it, and all that was done to it so far.
+//! The cluster of a session: the simulated world, its scenario runner, and the steps executed so far.
 //!
-//! Everything that a session does goes through [`Lab::play`] and [`Lab::pass`], as steps that a scenario file can have.
-//! So a file with these steps replays the session, to the same digest.
+//! Everything that a session does goes through [`Lab::play`] and [`Lab::advance`] and is recorded as scenario
+//! steps. A scenario file with these steps therefore replays the session with the same digest.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -19,53 +19,52 @@ use super::alias::Alias;
 use super::client_log::Log;
 use super::step::{Deed, Run};
 
-/// How often somebody looks who waits for something, in nanoseconds.
+/// Interval at which watched processes are checked, in nanoseconds.
 const GLANCE: u64 = 10_000_000;
 
-/// What a cluster is started from.
+/// Configuration from which a cluster is started.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Setup {
-    /// A scenario file as JSON; its steps are not played.
+    /// A scenario file as JSON; its steps are ignored.
     pub document: Value,
-    /// The seed of its run.
     pub seed: u64,
-    /// What its nodes are called in the files that it comes from.
+    /// Names of the nodes in the compose or properties files that the cluster was imported from.
     pub aliases: Vec<Alias>,
 }
 
-/// For what else the time that passes may stop.
+/// Conditions that end [`Lab::advance`] early.
 #[derive(Clone, Debug, Default)]
 pub struct Watch {
-    /// Until one of these has ended.
+    /// Stop when one of these processes exits.
     pub ends: Vec<ProcId>,
-    /// Until one of these has printed something.
+    /// Stop when one of these processes prints.
     pub prints: Vec<ProcId>,
 }
 
-/// A cluster in its world.
+/// A simulated cluster that is driven step by step.
 #[derive(Clone)]
 pub struct Lab {
-    /// Absent only while something happens in it.
+    /// `None` while the simulation is running, and after the simulator has crashed.
     pub(crate) place: Option<Box<(World, ScenarioRunner)>>,
     pub(super) setup: Setup,
     pub(super) deeds: Vec<Deed>,
-    /// What somebody has seen, after so many steps.
+    /// Expectations for what the user has seen, each with the number of steps that precede it.
     pub(crate) seen: Vec<(usize, Value)>,
-    /// The words of the commands that run on.
+    /// Arguments of the background commands.
     pub(crate) tools: SortedMap<ProcId, Vec<String>>,
     pub(crate) log: Log,
-    /// Nodes that nobody has asked for yet.
+    /// Brokers that are provisioned but that the user has not started yet.
     pub spare: SortedSet<String>,
-    /// The ports of the lab host at which brokers were started by hand.
+    /// Node name by lab host port, for brokers started with `kafka-server-start`.
     pub ports: SortedMap<u16, String>,
-    /// The settings files of brokers that were started by hand.
+    /// Properties file by node name, for brokers started with `kafka-server-start`.
     pub files: SortedMap<String, String>,
-    /// Names that `docker run` gave to nodes.
+    /// Node name by the container name given to `docker run`.
     pub given: SortedMap<String, String>,
 }
 
 impl Lab {
-    /// Starts a cluster and waits until it serves.
+    /// Starts a cluster and waits until it is ready.
     pub fn start(setup: &Setup) -> Result<Lab, String> {
         let mut document = setup.document.clone();
         document["steps"] = json!([]);
@@ -94,14 +93,14 @@ impl Lab {
         Ok(lab)
     }
 
-    /// Lets something happen. If the simulator itself fails, the world is gone.
+    /// Runs a closure inside the simulation. If the simulator itself fails, the world is lost.
     pub(super) fn tell<T, F>(&mut self, story: F) -> Result<T, String>
     where
         T: Send + 'static,
         F: AsyncFnOnce(&mut ScenarioRunner, &mut Stage) -> T + Send + 'static,
     {
         let Some(place) = self.place.take() else {
-            return Err("this cluster is gone: `back` brings it back".to_owned());
+            return Err("the cluster was lost; use `back` to restore it".to_owned());
         };
         let (world, player) = *place;
         let told = world::run_in(Runtime::Plain, world, async move |stage| {
@@ -118,14 +117,14 @@ impl Lab {
         self.place.as_deref().map(|(world, player)| (world, player))
     }
 
-    /// Whether the simulator failed, and took the world with it.
+    /// True if the simulator has failed and the world was lost.
     pub fn is_gone(&self) -> bool {
         self.place.is_none()
     }
 
-    // --- doing
+    // --- executing steps
 
-    /// Plays a step. What a command printed comes back if its end was waited for.
+    /// Executes and records a step. Returns the output of a foreground command.
     pub fn play(&mut self, mut deed: Deed) -> Result<Option<CommandOutput>, String> {
         let step = deed.step(self.deeds.len());
         let (played, mut output) =
@@ -135,9 +134,9 @@ impl Lab {
                 (played, player.reports.last().and_then(|report| report.output.clone()))
             })?;
         if let (Deed::Run(run), Some(output)) = (&mut deed, &mut output) {
-            // A session does not expect anything: what came is what the file will expect.
+            // A session has no expectations: the saved file will expect the observed exit status.
             run.exit = output.exit.unwrap_or(0);
-            // Its library logs while it tries; what the tool itself has to say comes at its end.
+            // The client library logs while it retries, and the tool prints its own error last.
             output.stderr.insert_str(0, &self.log_of(None, &run.words));
         } else if let Err(stop) = played {
             return Err(because(stop));
@@ -146,7 +145,7 @@ impl Lab {
         Ok(output)
     }
 
-    /// Starts a command that runs on, under a name of its own.
+    /// Starts a background command under a new process name.
     pub fn launch(&mut self, mut run: Run) -> Result<ProcId, String> {
         let what =
             run.words.first().map_or("command", |name| name.rsplit('-').next().unwrap_or(name)).to_owned();
@@ -161,13 +160,13 @@ impl Lab {
         Ok(proc)
     }
 
-    /// Lets everything happen that is due at this instant.
+    /// Processes all events that are due at the current time.
     pub(crate) fn settle(&mut self) -> Result<(), String> {
         self.tell(async move |player: &mut ScenarioRunner, stage: &mut Stage| player.run_for(stage, 0))?
             .map_err(because)
     }
 
-    /// Lets time pass, at most so much; less if what is watched happens.
+    /// Advances time by `span` nanoseconds, or less if a condition of `watch` is met.
     pub fn pass(&mut self, span: u64, watch: Watch) -> Result<(), String> {
         let (passed, ended) = self.tell(async move |player: &mut ScenarioRunner, stage: &mut Stage| {
             let is_idle = watch.ends.is_empty() && watch.prints.is_empty();
@@ -196,7 +195,7 @@ impl Lab {
         ended.map_err(because)
     }
 
-    /// What a process has printed since the last call: standard output and standard error.
+    /// Returns the standard output and standard error that a process has written since the last call.
     pub fn printed(&mut self, proc: ProcId) -> (String, String) {
         let consoles = self.place.as_mut().map(|place| &mut place.1.observer.consoles);
         let console = consoles.and_then(|consoles| consoles.remove(&proc)).unwrap_or_default();
@@ -212,31 +211,30 @@ impl Lab {
         self.log.lines(world, witness, &self.tools, proc, words)
     }
 
-    // --- looking
+    // --- queries
 
-    /// What its nodes are called in the files that it comes from.
     pub fn aliases(&self) -> &[Alias] {
         &self.setup.aliases
     }
 
-    /// A node as its users know it: by the name of its container, if a file gives one.
+    /// Returns the node's container name if it was imported with one, and its own name otherwise.
     pub fn shown(&self, node: &str) -> String {
         let alias = self.aliases().iter().find(|alias| alias.node == node);
         alias.and_then(Alias::container).unwrap_or(node).to_owned()
     }
 
-    /// The clients of the scenario: their names, and those of their processes.
+    /// Returns each client of the scenario with the names of its processes.
     pub fn clients(&self) -> Vec<(String, Vec<String>)> {
         let clients = self.place().map_or(&[][..], |(_, player)| &player.scenario.clients);
         clients.iter().map(|client| (client.name.clone(), client.processes())).collect()
     }
 
-    /// The present moment, in nanoseconds.
+    /// Returns the virtual time in nanoseconds.
     pub fn now(&self) -> u64 {
         self.place().map_or(0, |(world, _)| world.now().0)
     }
 
-    /// What the wall clock of the lab host says.
+    /// Returns the lab host's wall clock in Unix milliseconds.
     pub fn wall_ms(&self) -> i64 {
         let clock = |(world, _): (&World, &ScenarioRunner)| {
             Some(world.clocks(world.host(sim::scenario::LAB)?).wall_ms)
@@ -244,17 +242,16 @@ impl Lab {
         self.place().and_then(clock).unwrap_or(0)
     }
 
-    /// Virtual seconds since the cluster serves.
+    /// Returns the virtual seconds since the cluster became ready.
     pub fn seconds(&self) -> f64 {
         self.place().map_or(0.0, |(world, player)| player.observer.seconds(world.now()))
     }
 
-    /// How many steps were played.
     pub fn steps(&self) -> usize {
         self.deeds.len()
     }
 
-    /// Whether nothing but time has passed since so many steps.
+    /// True if all steps after the first `steps` are waits.
     pub fn only_waited_since(&self, steps: usize) -> bool {
         self.deeds.iter().skip(steps).all(|deed| matches!(deed, Deed::Wait(_)))
     }
@@ -264,33 +261,30 @@ impl Lab {
         self.place().map_or(&[], |(_, player)| &player.scenario.cluster.nodes)
     }
 
-    /// The names of its brokers that somebody has asked for.
+    /// Returns the names of the brokers, excluding spare ones.
     pub fn brokers(&self) -> Vec<&str> {
         let brokers = self.nodes().iter().filter(|node| node.broker && !self.spare.contains(&node.name));
         brokers.map(|node| node.name.as_str()).collect()
     }
 
-    /// A process by its name.
     pub fn proc(&self, name: &str) -> Option<ProcId> {
         self.place()?.0.proc(name)
     }
 
-    /// A process's name.
     pub fn name(&self, proc: ProcId) -> String {
         self.place().map_or_else(String::new, |(world, _)| world.name(proc).to_string())
     }
 
-    /// What a process is doing.
     pub fn state(&self, proc: ProcId) -> ProcState {
         self.place().map_or(ProcState::Down, |(world, _)| world.state(proc))
     }
 
-    /// Whether a process has ended.
     pub fn has_ended(&self, proc: ProcId) -> bool {
         is_down(self.state(proc))
     }
 
-    /// What a node is doing, or a client: its first process that runs.
+    /// Returns the state of a node. For a client, returns the state of one of its running processes, if there
+    /// is any.
     pub fn node_state(&self, name: &str) -> ProcState {
         if let Some(proc) = self.proc(name) {
             return self.state(proc);
@@ -304,12 +298,12 @@ impl Lab {
             .unwrap_or(ProcState::Down)
     }
 
-    /// What a process exited with; one that was ended from outside has nothing to say.
+    /// Returns the exit code of a process, or `None` if it is running or was killed.
     pub fn exit_code(&self, proc: ProcId) -> Option<i32> {
         self.place()?.0.exit_code(proc)
     }
 
-    /// The groups that somebody has named.
+    /// Returns the consumer groups named in commands or in the scenario.
     pub fn groups(&self) -> SortedSet<String> {
         let mut groups = SortedSet::new();
         for deed in &self.deeds {
@@ -329,23 +323,22 @@ impl Lab {
         groups
     }
 
-    /// What happened, in Kafka's words.
     pub fn timeline(&self) -> &[TimelineEntry] {
         self.place().map_or(&[], |(_, player)| &player.observer.timeline.entries)
     }
 
-    /// A look at the cluster as expectations have it.
+    /// Returns the read-only view of the cluster against which expectations are evaluated.
     pub fn look(&self) -> Option<Look<'_>> {
         self.place().map(|(world, player)| Look { player, world })
     }
 
-    /// The names of the files of a node, and the text of one: paths without the first slash.
+    /// Returns the paths of the files on a node's disk, without the leading slash.
     pub fn files_of(&self, node: &str) -> Vec<String> {
         let files = |(world, _): (&World, &ScenarioRunner)| Some(world.files(world.host(node)?));
         self.place().and_then(files).unwrap_or_default()
     }
 
-    /// What a node's `server.properties` would hold.
+    /// Returns a node's configuration in the format of `server.properties`.
     pub fn settings_of(&self, node: &str) -> Option<String> {
         let (_, player) = self.place()?;
         let def = player.scenario.cluster.nodes.iter().find(|def| def.name == node)?;
@@ -353,7 +346,7 @@ impl Lab {
         Some(config.iter().map(|(key, value)| format!("{key}={value}\n")).collect())
     }
 
-    /// The port at which a broker's clients find it, if its settings say one.
+    /// Returns the port of a broker's client listener, if one is configured.
     pub fn port(&self, node: &str) -> Option<u16> {
         let settings = self.settings_of(node)?;
         let listeners = settings.lines().find_map(|line| line.strip_prefix("listeners="))?;

@@ -1,22 +1,22 @@
-//! Which node a lab sheet means: names of containers, addresses on the host, addresses between containers.
+//! Resolves the container names, host ports and internal addresses used in lab sheets to nodes.
 
 use sim::scenario::NodeDef;
 
 use super::alias::{Alias, is_local};
 use super::lab::Lab;
 
-/// The port of every broker that has no other one, and of every controller, inside the lab's network.
+/// Default ports of brokers and controllers inside the lab's network.
 const BROKER: u16 = 9092;
 const CONTROLLER: u16 = 9093;
 
-/// A number that stands behind one of these words is a node's.
+/// Words that precede a node number in a container name, and whether they denote a broker.
 const ROLES: [(&str, bool); 4] = [("broker", true), ("kafka", true), ("controller", false), ("kraft", false)];
 
-/// What stands in the names of containers beside Kafka's own.
+/// Name fragments of auxiliary containers that compose files run alongside Kafka.
 const OTHERS: [&str; 10] =
     ["ui", "connect", "schema", "zookeeper", "zoo", "rest", "ksql", "akhq", "kafdrop", "conduktor"];
 
-/// The node that a container's name means: `broker-1`, `kafka1`, `course-kafka-2-1`, `controller-1`.
+/// Resolves a container name such as `broker-1`, `kafka1`, `course-kafka-2-1` or `controller-1` to a node.
 pub fn node(lab: &Lab, name: &str) -> Option<String> {
     let nodes = lab.nodes();
     let name = name.to_lowercase().replace('_', "-");
@@ -48,18 +48,18 @@ pub fn node(lab: &Lab, name: &str) -> Option<String> {
     found.map(|node| node.name.clone())
 }
 
-/// Whether a name is that of a container which stands beside Kafka.
+/// True if `name` is an auxiliary container, such as a UI or Schema Registry.
 pub fn is_other(name: &str) -> bool {
     name.to_lowercase().split(['-', '_']).any(|part| OTHERS.iter().any(|other| part.starts_with(other)))
 }
 
-/// Whether a name is that of a container in which only Kafka's tools are.
+/// True if `name` is a container that is only used to run Kafka's tools.
 pub fn has_tools(name: &str) -> bool {
     let name = name.to_lowercase();
     is_other(&name) || ["tool", "cli", "client", "kcat", "kafkacat"].iter().any(|part| name.contains(part))
 }
 
-/// Where Kafka's images and settings files have their logs.
+/// Log directories used by common Kafka images and properties files.
 const DISKS: [&str; 8] = [
     "/var/lib/kafka/data",
     "/tmp/kafka-logs",
@@ -71,8 +71,8 @@ const DISKS: [&str; 8] = [
     "/kafka/kafka-logs",
 ];
 
-/// The node on whose disk a path of the lab host lies, and the path there. `/tmp/kafka-logs-1` is that of broker 1;
-/// without a number it is the first broker that has such a file.
+/// Maps a path on the lab host to a node and a path on that node's disk. `/tmp/kafka-logs-1` belongs to
+/// broker 1; without a number, the first broker that has the file is used.
 pub fn on_disk(lab: &Lab, path: &str) -> Option<(String, String)> {
     let rest = DISKS.iter().find_map(|disk| path.strip_prefix(disk))?;
     let (number, rest) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
@@ -88,7 +88,7 @@ pub fn on_disk(lab: &Lab, path: &str) -> Option<(String, String)> {
     Some((node.to_owned(), there))
 }
 
-/// What a name says of its bearer: whether it is a broker, and its number.
+/// Parses a container name into whether it denotes a broker, and its number.
 fn role_and_number(name: &str) -> Option<(bool, Option<i32>)> {
     let mut plain = None;
     for (at, _) in name.char_indices() {
@@ -105,8 +105,8 @@ fn role_and_number(name: &str) -> Option<(bool, Option<i32>)> {
     plain
 }
 
-/// A list of addresses as it stands in a command, with the addresses that the lab's network has. What nobody knows
-/// stays, for Kafka's own answer.
+/// Translates a comma-separated address list to addresses of the lab's network. Unknown addresses are kept,
+/// so that the tool reports them as Kafka would.
 pub fn addresses(lab: &Lab, on: Option<&str>, list: &str) -> String {
     let known = |one: &str| address(lab, on, one.trim()).unwrap_or_else(|| one.to_owned());
     list.split(',').map(known).collect::<Vec<_>>().join(",")
@@ -130,7 +130,8 @@ fn address(lab: &Lab, on: Option<&str>, text: &str) -> Option<String> {
     Some(format!("{name}:{}", if broker { lab.port(&name).unwrap_or(BROKER) } else { CONTROLLER }))
 }
 
-/// Who listens at a port of the lab host, in the ways in which compose files and courses number them.
+/// Returns the node that listens on a port of the lab host, following the numbering conventions of compose
+/// files and courses.
 fn at_port(lab: &Lab, port: u16) -> Option<String> {
     if let Some(name) = lab.ports.get(&port) {
         return Some(name.clone());
@@ -139,7 +140,7 @@ fn at_port(lab: &Lab, port: u16) -> Option<String> {
     if let Some(alias) = aliases.iter().find(|alias| alias.is_at("localhost", port)) {
         return Some(alias.node.clone());
     }
-    // A file says all ports that the host has, unless it says none.
+    // If the imported file publishes any host ports, no other ports exist.
     let says = |alias: &Alias| alias.addresses.iter().any(|address| address.starts_with("localhost:"));
     if aliases.iter().any(says) {
         return None;

@@ -12,7 +12,7 @@ use super::lab::Lab;
 use super::step::Deed;
 
 impl Lab {
-    /// The session as a scenario file, and the digest of a run of it.
+    /// Returns the session as a scenario file, and the digest that running the file produces.
     pub fn saved(&self, title: &str) -> Result<(String, String), String> {
         let mut end = self.clone();
         end.see(expectations::everything)?;
@@ -32,14 +32,14 @@ impl Lab {
             );
         }
         let ended = end.tell(async |player: &mut ScenarioRunner, stage: &mut Stage| {
-            // However it ends, a run of the file ends in the same way.
+            // The result is irrelevant: a run of the file ends in the same way.
             let _ = player.finish(stage).await;
             stage.world().digest().end
         })?;
         Ok((text, ended))
     }
 
-    /// The steps of the file: what was done, and between that what was seen.
+    /// Returns the recorded steps, interleaved with expectations for what the user has seen.
     fn steps_with_what_was_seen(&self) -> Vec<Value> {
         let mut seen = self.seen.iter().peekable();
         let mut steps = Vec::new();

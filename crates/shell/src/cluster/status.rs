@@ -1,4 +1,4 @@
-//! What a session can look at without touching it: `status`, `why`, and the time in the prompt.
+//! Read-only views of the cluster: `status`, `why`, and the node states in the prompt.
 
 use std::fmt::Write;
 
@@ -10,14 +10,14 @@ use wire::sorted::SortedSet;
 
 use super::lab::Lab;
 
-/// The changes of partitions that `why` shows if there are many.
+/// Number of partition changes that `why` shows if there are many.
 const SHOWN_CHANGES: usize = 12;
 
 fn ids(ids: &[i32]) -> String {
     ids.iter().map(i32::to_string).collect::<Vec<_>>().join(",")
 }
 
-/// Nodes, partitions and groups.
+/// Renders the output of `status`: nodes, partitions and groups.
 pub fn status(lab: &Lab) -> String {
     let mut text = format!("{:.1}s", lab.seconds());
     for node in lab.nodes().iter().filter(|node| !lab.spare.contains(&node.name)) {
@@ -79,7 +79,7 @@ fn word(state: ProcState) -> &'static str {
     }
 }
 
-/// The nodes that do not run, for the prompt.
+/// Describes the nodes that are not running, for the prompt.
 pub fn missing(lab: &Lab) -> Vec<String> {
     let nodes = lab.nodes().iter().filter(|node| !lab.spare.contains(&node.name));
     let state = nodes.map(|node| (node, lab.node_state(&node.name)));
@@ -87,20 +87,20 @@ pub fn missing(lab: &Lab) -> Vec<String> {
     away.map(|(node, state)| format!("{} {}", lab.shown(&node.name), word(state))).collect()
 }
 
-/// Whether a line tells of a partition's leader or ISR.
+/// True if the entry reports a change of a partition's leader or ISR.
 fn is_change(entry: &TimelineEntry) -> bool {
     matches!(entry.tone, Tone::Good | Tone::Bad | Tone::Plain)
         && (entry.text.contains(": leader ") || entry.text.contains("ISR "))
 }
 
-/// The last change of a leader or an ISR, and what led to it.
+/// Renders the output of `why`: the last leader or ISR change and the events that led to it.
 pub fn why(lab: &Lab) -> String {
     let all = lab.timeline();
     let Some(last) = all.iter().rposition(is_change) else {
-        return "no leader and no ISR has changed yet\n".to_owned();
+        return "no leader or ISR has changed yet\n".to_owned();
     };
     let at = all[last].at_seconds;
-    // Changes of one instant have one reason; the step before them is where the story begins.
+    // Simultaneous changes share a cause, so the explanation starts at the step before the first of them.
     let first = all[..=last]
         .iter()
         .position(|entry| is_change(entry) && entry.at_seconds >= at - 0.001)
@@ -112,7 +112,7 @@ pub fn why(lab: &Lab) -> String {
                 .any(|w| entry.text.starts_with(w))
     };
     let begin = all[..first].iter().rposition(cause).unwrap_or(first);
-    // The controller says who is fenced after it has said what follows from that.
+    // The controller logs the fencing after the partition changes that result from it.
     let last = all.iter().rposition(|entry| entry.at_seconds <= at + 0.001).unwrap_or(last);
     let mut told = SortedSet::new();
     let mut text = String::new();

@@ -1,57 +1,55 @@
-//! What a session does to its cluster: steps of a scenario, as the player takes them and as a file has them.
+//! Records what a session does to its cluster as scenario steps, for execution and for saving to a file.
 
 use serde_json::{Map, Value, json};
 use sim::scenario::{Command, Duration, DurationRange, Step, Typed, Verb, Who};
 use sim::text::word;
 use wire::sorted::SortedMap;
 
-/// For how long a command may run that is waited for.
+/// Timeout for a command that runs in the foreground.
 const LONGEST: Duration = Duration(3_600_000_000_000);
 
-/// One step.
+/// A recorded step of a session.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Deed {
-    /// Time passes, in nanoseconds.
+    /// Advances time by this many nanoseconds.
     Wait(u64),
-    /// A `kafka-*` command.
+    /// Runs a `kafka-*` command.
     Run(Run),
-    /// Standard input for a command that runs.
+    /// Writes to the standard input of a running command.
     Type {
-        /// Its name.
+        /// Process name of the command.
         into: String,
-        /// What is typed.
         text: String,
-        /// Whether nothing comes after it.
+        /// True if standard input is closed afterwards.
         ends: bool,
     },
-    /// kill -9
+    /// SIGKILL
     Kill(String),
-    /// SIGTERM; whether its end is waited for.
+    /// SIGTERM; the flag is true if the step waits for the process to exit.
     Stop(String, bool),
     /// SIGSTOP
     Pause(String),
     /// SIGCONT
     Resume(String),
-    /// A new process.
+    /// Starts a new process for a node or client.
     Start(String),
 }
 
 /// A `kafka-*` command.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Run {
-    /// Its words, the first without folder and `.sh`.
+    /// The arguments; the first is the tool's name without directory and `.sh`.
     pub words: Vec<String>,
-    /// The node on whose host it runs, if not on the lab's.
+    /// The node on whose host the command runs; `None` for the lab host.
     pub on: Option<String>,
-    /// Standard input.
     pub stdin: Option<String>,
-    /// Whether more of it comes.
+    /// True if more input follows `stdin`.
     pub stdin_open: bool,
-    /// Files that it reads.
+    /// Contents of the files that the command reads, by path.
     pub files: SortedMap<String, String>,
-    /// The name under which it runs on; otherwise its end is waited for.
+    /// Process name if the command runs in the background; otherwise the step waits for it to exit.
     pub background: Option<String>,
-    /// What it exited with.
+    /// The observed exit status.
     pub exit: i32,
 }
 
@@ -104,7 +102,7 @@ impl Run {
 }
 
 impl Deed {
-    /// As the player takes it.
+    /// Converts this to a step for the scenario runner.
     pub fn step(&self, index: usize) -> Step {
         let whom = |name: &String| vec![Who::Name(name.clone())];
         let verb = match self {
@@ -123,7 +121,7 @@ impl Deed {
         Step { index, line, verb, note: None, section: None, label: None, keep_as: None, covered }
     }
 
-    /// As a scenario file has it.
+    /// Converts this to a step of a scenario file.
     pub fn json(&self) -> Value {
         match self {
             Deed::Wait(span) if span % 1_000_000 == 0 => json!({ "wait": Duration(*span).to_string() }),
@@ -143,7 +141,7 @@ impl Deed {
     }
 }
 
-/// A text as the lines that it consists of, if it does.
+/// Returns `text` as a JSON array of lines if that is lossless, and as a string otherwise.
 fn lines(text: &str) -> Value {
     match text.strip_suffix('\n') {
         Some(whole) if !whole.contains('\r') => whole.split('\n').collect::<Vec<_>>().into(),

@@ -1,4 +1,4 @@
-//! Small commands that are done at once.
+//! Built-in commands that complete immediately, without advancing simulated time.
 
 use std::fmt::Write;
 
@@ -9,23 +9,19 @@ use crate::host::Host;
 use crate::lang::escape::escapes;
 use crate::lang::state::Place;
 
-/// Their names.
 pub const NAMES: [&str; 34] = [
     "trap", "ulimit", "umask", "disown", "shopt", ":", "alias", "[", "[[", "basename", "cd", "clear", "cp",
     "date", "echo", "env", "export", "false", "hostname", "id", "ls", "mkdir", "mv", "printf", "pwd", "rm",
     "seq", "set", "test", "touch", "true", "unset", "which", "whoami",
 ];
 
-/// The most that `seq` counts.
+/// Maximum number of values that `seq` prints.
 const MOST: i64 = 1_000_000;
 
-/// What a command printed, and its exit status.
+/// Output and exit status of a built-in command.
 pub struct Done {
-    /// Standard output.
     pub out: String,
-    /// Standard error.
     pub err: String,
-    /// The exit status.
     pub status: i32,
 }
 
@@ -37,12 +33,13 @@ fn failed(err: impl Into<String>) -> Done {
     Done { out: String::new(), err: err.into(), status: 1 }
 }
 
-/// Under what a shell knows an alias: no variable has such a name.
+/// Returns the key under which an alias is stored among the variables. It contains a space, so no variable
+/// can collide with it.
 pub fn alias(name: &str) -> String {
     format!("alias {name}")
 }
 
-/// Runs one of them.
+/// Runs the built-in command `words[0]`.
 pub fn builtin(host: &mut Host, place: &mut Place, words: &[String]) -> Done {
     let arguments = &words[1..];
     let plain: Vec<&String> = arguments.iter().filter(|word| !word.starts_with('-')).collect();
@@ -96,19 +93,20 @@ fn cd(host: &mut Host, place: &mut Place, path: &str) -> Done {
         place.cwd = folder;
         return said("");
     }
-    // A sheet names the folder that Kafka was unpacked in.
+    // Lab sheets `cd` into the directory where Kafka was unpacked.
     if path.to_lowercase().contains("kafka") {
         place.cwd = HOME.to_owned();
         return said(format!("  = note: Kafka's files are in {HOME} here\n"));
     }
-    // In containers the tools lie there.
+    // Container images install the tools in these directories.
     if ["/bin", "/usr/bin", "/usr/local/bin"].contains(&path) {
         place.cwd = format!("{HOME}/bin");
         return said("");
     }
-    // Sheets begin in a folder that came with them. What follows on the line must go on.
+    // Lab sheets often start in a directory that ships with them. Succeed, so that the rest of the line still
+    // runs.
     if !path.starts_with(['/', '.', '~', '-']) {
-        return said(format!("  = note: there is no folder {path} here, and none is needed\n"));
+        return said(format!("  = note: directory {path} does not exist in this lab and is not needed\n"));
     }
     failed(format!("bash: cd: {path}: No such file or directory\n"))
 }
@@ -148,7 +146,7 @@ fn ls(host: &Host, place: &Place, paths: &[&String]) -> Done {
     done
 }
 
-/// The names in a folder of a node's disk.
+/// Lists a directory on a node's disk.
 fn on_node(host: &Host, node: &str, folder: &str) -> Vec<String> {
     let inside = format!("{}/", folder.trim_matches('/'));
     let files = host.lab.as_ref().map_or_else(Vec::new, |lab| lab.files_of(node));
@@ -165,13 +163,13 @@ fn change_files(host: &mut Host, place: &Place, words: &[String], paths: &[&Stri
     if paths.is_empty() || (matches!(name, "cp" | "mv") && paths.len() < 2) {
         return failed(format!("{name}: missing file operand\n"));
     }
-    // Sheets copy Kafka's settings in the folder where they lie, and often forget to go there.
+    // Lab sheets copy Kafka's properties files within `config` and often forget to `cd` there first.
     let config = format!("{HOME}/config");
     let is_there = |folder: &str| host.files.text(&absolute(folder, paths[0])).is_some();
     let astray = name == "cp" && !is_there(&place.cwd) && is_there(&config);
     let folder = if astray { config } else { place.cwd.clone() };
     let at = |path: &str| absolute(&folder, path);
-    let (last, others) = paths.split_last().expect("not empty");
+    let (last, others) = paths.split_last().expect("an empty list of paths was rejected above");
     let (mut err, mut out) = (String::new(), String::new());
     match name {
         "mkdir" => paths.iter().for_each(|path| host.files.make_folder(&at(path))),
@@ -193,7 +191,7 @@ fn change_files(host: &mut Host, place: &Place, words: &[String], paths: &[&Stri
         _ => {
             for path in others {
                 let text = host.files.text(&at(path)).cloned();
-                // Sheets move the folder that Kafka was unpacked in.
+                // Lab sheets rename the directory where Kafka was unpacked.
                 if text.is_none() && !host.files.is_folder(&at(path)) && path.starts_with("kafka") {
                     let _ = writeln!(out, "  = note: Kafka's files are in {HOME} here");
                     continue;
@@ -217,7 +215,7 @@ fn change_files(host: &mut Host, place: &Place, words: &[String], paths: &[&Stri
             }
         }
     }
-    let note = format!("  = note: {} is in {folder}, and so is {last}\n", paths[0]);
+    let note = format!("  = note: found {} in {folder}; {last} is created there too\n", paths[0]);
     Done { status: i32::from(!err.is_empty()), out: if astray { note } else { out }, err }
 }
 
@@ -238,7 +236,7 @@ fn holds(host: &Host, place: &Place, words: &[&str]) -> bool {
         ["-d", name] => host.files.is_folder(&path(name)),
         ["-z", text] => text.is_empty(),
         ["-n", text] | [text] => !text.is_empty(),
-        // In `[[ … ]]` the second may be a pattern. A path that is one has been expanded before.
+        // In `[[ … ]]` the right operand may be a pattern. Path patterns have already been expanded.
         [a, "=" | "==", b] => a == b || matches(b.as_bytes(), a.as_bytes()),
         [a, "!=", b] => a != b && !matches(b.as_bytes(), a.as_bytes()),
         [a, "=~", b] => regex::Regex::new(b).is_ok_and(|pattern| pattern.is_match(a)),
@@ -269,7 +267,7 @@ fn echo(words: &[String]) -> String {
     if has('n') { text } else { text + "\n" }
 }
 
-/// The format again and again, as long as there are arguments.
+/// Reuses the format until all arguments are consumed.
 fn printf(words: &[String]) -> String {
     let Some((format, arguments)) = words.split_first() else { return String::new() };
     let format = escapes(format);
@@ -302,7 +300,7 @@ fn seq(words: &[&String]) -> Done {
         Some([to]) => (1, 1, *to),
         Some([from, to]) => (*from, 1, *to),
         Some([from, step, to]) if *step != 0 => (*from, *step, *to),
-        _ => return failed("seq: expected whole numbers: LAST, FIRST LAST or FIRST STEP LAST\n"),
+        _ => return failed("seq: expected integers: LAST, FIRST LAST or FIRST STEP LAST\n"),
     };
     let count = (i128::from(to) - i128::from(from)) / i128::from(step);
     if count > i128::from(MOST) {

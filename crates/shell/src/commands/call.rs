@@ -48,7 +48,7 @@ pub fn fail(host: &mut Host, io: &Io, why: &str) -> Outcome {
     Outcome::Ended(1)
 }
 
-/// Runs a text as a script of its own, in a place.
+/// Parses `text` into a subshell with the given environment.
 pub fn inner(text: &str, place: Place) -> Result<Body, String> {
     match parse(text) {
         Ok(list) => Ok(Body::Script(Box::new(Script::new(list, place, 0)))),

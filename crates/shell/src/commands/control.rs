@@ -48,7 +48,7 @@ pub fn sleep(call: Call<'_>) -> Outcome {
     }
 }
 
-/// A shell inside this one, of another user or on another machine: here it is the same.
+/// Handles `su`, `sudo -i` and `ssh`: opens a nested shell on the same host.
 pub fn another_shell(script: &mut Script, io: &Io) -> Outcome {
     if script.typed && io.input == Source::Terminal {
         script.place.enter(script.place.on.clone());
@@ -102,7 +102,7 @@ pub fn timeout(host: &mut Host, script: &Script, io: &Io, words: &[String]) -> O
         rest = rest.get(width..).unwrap_or_default();
     }
     let Some((time, command)) = rest.split_first().filter(|(_, command)| !command.is_empty()) else {
-        return fail(host, io, "timeout: expected a time and a command: timeout 10 kafka-console-consumer …");
+        return fail(host, io, "timeout: expected a duration and a command: timeout 10 kafka-console-consumer …");
     };
     let Some(time) = span(time) else {
         return fail(host, io, &format!("timeout: invalid time interval '{time}'"));
@@ -121,7 +121,7 @@ pub fn timeout(host: &mut Host, script: &Script, io: &Io, words: &[String]) -> O
     }
 }
 
-/// What belongs to functions, and to sums as commands.
+/// Runs `return`, `local`, `declare`, `shift` or `let`.
 pub fn in_function(host: &mut Host, script: &mut Script, io: &Io, words: &[String]) -> Outcome {
     let call = script.frames.iter().rposition(|frame| matches!(frame, Frame::Call(..)));
     match (words[0].as_str(), call) {
@@ -163,7 +163,7 @@ pub fn in_function(host: &mut Host, script: &mut Script, io: &Io, words: &[Strin
     }
 }
 
-/// `watch [-n SECONDS] COMMAND`: a loop.
+/// `watch [-n SECONDS] COMMAND`, implemented as a loop.
 pub fn watch(host: &mut Host, script: &Script, io: &Io, words: &[String]) -> Outcome {
     let mut rest = &words[1..];
     let mut every = "2".to_owned();
@@ -186,7 +186,7 @@ pub fn watch(host: &mut Host, script: &Script, io: &Io, words: &[String]) -> Out
         .map_or_else(|why| fail(host, io, &format!("watch: {why}")), Outcome::Runs)
 }
 
-/// The text of a script on the lab host.
+/// Returns the contents of a script on the lab host.
 pub fn script_at(host: &Host, script: &Script, path: &str) -> Option<String> {
     let at = absolute(&script.place.cwd, path);
     host.files.text(&at).filter(|_| !path.is_empty()).map(ToString::to_string)
@@ -231,7 +231,7 @@ pub fn inner_shell(host: &mut Host, script: &mut Script, io: &Io, words: &[Strin
 pub fn edit(host: &mut Host, script: &Script, io: &Io, path: &str) -> Outcome {
     let file = absolute(&script.place.cwd, path);
     if path.is_empty() {
-        return fail(host, io, "edit: expected the name of a file");
+        return fail(host, io, "edit: expected a file name");
     }
     host.draft = Some(file.clone());
     host.edits = Some(file);

@@ -1,4 +1,4 @@
-//! `docker` and `docker compose`: the lab's nodes are their containers.
+//! Emulates `docker` and `docker compose`, with the lab's nodes as containers.
 
 use sim::world::ProcState;
 
@@ -12,10 +12,10 @@ use crate::lang::state::{Io, Place, Script, State};
 use crate::tutorial::unsupported;
 use crate::words::kafka_tool;
 
-/// After this time, `docker stop` kills.
+/// Time after which `docker stop` sends SIGKILL, in nanoseconds.
 const GRACE: u64 = 10_000_000_000;
 
-/// Long options with a value behind them.
+/// Long options that take a value.
 const VALUES: [&str; 35] = [
     "--file",
     "--project-name",
@@ -54,7 +54,8 @@ const VALUES: [&str; 35] = [
     "--context",
 ];
 
-/// The letters behind which a value stands: they mean other things to other commands. `-t` is a terminal to `exec`.
+/// Returns the short options that take a value. They depend on the subcommand: `-t` is a timeout for `stop`
+/// but a TTY for `exec`.
 fn with_value(verb: &str) -> &'static str {
     match verb {
         "" => "fpHc",
@@ -68,15 +69,14 @@ fn with_value(verb: &str) -> &'static str {
     }
 }
 
-/// A docker command line.
+/// A parsed docker command line.
 struct Line<'a> {
-    /// `stop`, `exec` and so on.
+    /// The subcommand, such as `stop` or `exec`.
     verb: &'a str,
-    /// Whether it is compose's.
+    /// True for `docker compose`.
     compose: bool,
     /// The options before the first argument.
     options: Vec<&'a str>,
-    /// The arguments.
     rest: &'a [String],
 }
 
@@ -96,7 +96,7 @@ fn read(words: &[String]) -> Line<'_> {
 fn options<'a>(verb: &str, words: &'a [String]) -> (Vec<&'a str>, &'a [String]) {
     let letters = with_value(verb);
     let has_value = |word: &str| match word.strip_prefix('-') {
-        // `-itp 9092:9092`: the last letter counts.
+        // In `-itp 9092:9092`, only the last letter can take a value.
         Some(short) if !short.starts_with('-') => short.ends_with(|c| letters.contains(c)),
         _ => VALUES.contains(&word),
     };
@@ -120,7 +120,7 @@ pub fn docker(
     match line.verb {
         "up" | "create" => up(host, io, &line),
         "scale" => {
-            host.write(&io.err, "  = note: the cluster is as large as its file or scenario says: `status`\n");
+            host.write(&io.err, "  = note: the size of the cluster is fixed by its compose file or scenario; see `status`\n");
             up(host, io, &Line { verb: "up", rest: &[], ..line })
         }
         "down" | "rm" if line.compose => down(host, io),
@@ -133,13 +133,13 @@ pub fn docker(
         }
         "logs" => logs(host, io, &line),
         "stop" | "kill" | "start" | "restart" | "pause" | "unpause" => change(host, io, &line),
-        // Whoever takes a running container away ends what is in it.
+        // Removing a running container by force kills it.
         "rm" if line.options.iter().any(|o| *o == "--force" || (!o.starts_with("--") && o.contains('f'))) => {
             change(host, io, &Line { verb: "kill", ..line })
         }
         "inspect" | "port" | "attach" | "cp" | "diff" => {
             let text =
-                "  = note: here `status` shows the nodes, and `docker exec NODE ls` what is on their disks\n";
+                "  = note: not supported; use `status` to see the nodes and `docker exec NODE ls` to see their disks\n";
             host.write(&io.err, text);
             Outcome::Ended(0)
         }
@@ -147,7 +147,7 @@ pub fn docker(
         | "image" | "system" => {
             host.write(
                 &io.err,
-                "  = note: there is nothing to prepare here: the lab's nodes need no images\n",
+                "  = note: nothing to do: the lab's nodes need no images\n",
             );
             Outcome::Ended(0)
         }
@@ -155,11 +155,11 @@ pub fn docker(
             let tool = if line.compose { "docker compose" } else { "docker" };
             let known = "up, down, stop, start, kill, restart, pause, unpause, ps, logs, exec";
             let what = if verb.is_empty() {
-                "a command is missing".to_owned()
+                "missing command".to_owned()
             } else {
                 format!("unknown command: {tool} {verb}")
             };
-            host.write(&io.err, &format!("{what}\n  = help: here, {tool} knows {known}\n"));
+            host.write(&io.err, &format!("{what}\n  = help: the supported {tool} commands are {known}\n"));
             Outcome::Ended(1)
         }
     }
@@ -198,12 +198,12 @@ fn down(host: &mut Host, io: &Io) -> Outcome {
     Outcome::Ended(0)
 }
 
-/// The nodes that a line names; all that are in use if it names none.
+/// Returns the nodes named on the command line. A compose command without names applies to all nodes in use.
 fn targets(host: &Host, line: &Line<'_>) -> Result<Vec<String>, String> {
     let Some(lab) = &host.lab else {
-        return Err("no container runs\n  = help: docker compose up -d starts the cluster".to_owned());
+        return Err("no container is running\n  = help: start the cluster with docker compose up -d".to_owned());
     };
-    // Brokers first: they need a controller to leave in order.
+    // Brokers come first: they need a controller for a controlled shutdown.
     let mut all: Vec<_> = lab.nodes().iter().filter(|node| !lab.spare.contains(&node.name)).collect();
     all.sort_by_key(|node| !node.broker);
     let names = all.iter().map(|node| node.name.clone());
@@ -223,7 +223,7 @@ fn targets(host: &Host, line: &Line<'_>) -> Result<Vec<String>, String> {
                 "Error response from daemon: No such container"
             };
             if names::is_other(name) {
-                return format!("{why}: {name}\n  = note: it is not part of this lab, which has Kafka alone");
+                return format!("{why}: {name}\n  = note: it is not part of this lab, which runs only Kafka");
             }
             let known: Vec<String> = names.clone().map(|node| lab.shown(&node)).collect();
             format!("{why}: {name}\n  = help: the containers are {}", known.join(", "))
@@ -233,7 +233,8 @@ fn targets(host: &Host, line: &Line<'_>) -> Result<Vec<String>, String> {
 }
 
 fn change(host: &mut Host, io: &Io, line: &Line<'_>) -> Outcome {
-    // Whoever names a node needs the cluster. `docker compose stop` has nothing to stop without one.
+    // Naming a node starts the cluster. A bare `docker compose stop` does not, since there would be nothing
+    // to stop.
     if let Some(Err(why)) = line.rest.first().map(|_| host.lab().map(|_| ())) {
         return fail(host, io, &why);
     }
@@ -284,7 +285,7 @@ fn change(host: &mut Host, io: &Io, line: &Line<'_>) -> Outcome {
     let is_broker =
         |lab: &Lab| nodes.iter().any(|node| lab.nodes().iter().any(|n| n.broker && n.name == *node));
     if line.verb == "kill" && !soft && host.lab.as_ref().is_some_and(is_broker) {
-        host.write(&io.err, "  = note: the controller misses it after 9 s without a heartbeat: wait 10s\n");
+        host.write(&io.err, "  = note: the controller fences the broker after 9 s without a heartbeat; try `wait 10s`\n");
     }
     match leaving.is_empty() {
         true => Outcome::Ended(0),
@@ -329,7 +330,8 @@ fn exec(host: &mut Host, script: &mut Script, io: &Io, line: &Line<'_>, dispatch
     dispatch(host, &mut inside, io, command.to_vec())
 }
 
-/// A container beside Kafka is not here. The tools that sheets start in it are on the lab host as well.
+/// Handles `docker exec` in an auxiliary container, which the lab does not have. Shells and Kafka tools run
+/// on the lab host instead.
 fn exec_beside(
     host: &mut Host,
     script: &mut Script,
@@ -344,9 +346,9 @@ fn exec_beside(
     unsupported::of_today(&mut today);
     let is_tool = kafka_tool(&today[0]).is_some() || ["kcat", "kafkacat"].contains(&shell);
     let text = match is_shell || is_tool {
-        true => format!("  = note: {name} is not part of this lab; its tools are on the lab host\n"),
+        true => format!("  = note: {name} is not part of this lab; running on the lab host instead\n"),
         false => format!(
-            "Error response from daemon: No such container: {name}\n  = note: it is not part of this lab, which has Kafka alone\n"
+            "Error response from daemon: No such container: {name}\n  = note: it is not part of this lab, which runs only Kafka\n"
         ),
     };
     host.write(&io.err, &text);
@@ -362,7 +364,7 @@ fn exec_beside(
     dispatch(host, &mut inside, io, today)
 }
 
-/// `docker run IMAGE`: a server is up here; a tool runs on the lab host.
+/// `docker run IMAGE`: a broker image starts the cluster, and a tool runs on the lab host.
 fn run_image(host: &mut Host, script: &mut Script, io: &Io, line: &Line<'_>, dispatch: Dispatch) -> Outcome {
     let image = line.rest.first().map_or("", String::as_str);
     if image.contains("kcat") || image.contains("kafkacat") {
@@ -375,7 +377,7 @@ fn run_image(host: &mut Host, script: &mut Script, io: &Io, line: &Line<'_>, dis
         return dispatch(host, script, io, line.rest[at..].to_vec());
     }
     if !image.contains("kafka") {
-        let what = if image.is_empty() { "an image is missing" } else { "only Kafka runs in this lab" };
+        let what = if image.is_empty() { "missing image name" } else { "only Kafka runs in this lab" };
         return fail(host, io, &format!("  = note: {what}"));
     }
     let all = Line { verb: "up", compose: true, options: Vec::new(), rest: &[] };
@@ -386,7 +388,7 @@ fn run_image(host: &mut Host, script: &mut Script, io: &Io, line: &Line<'_>, dis
     if let (Some(name), Some(lab)) = (name, &mut host.lab)
         && names::node(lab, name).is_none()
     {
-        // The first container that is started so is the first broker, and so on.
+        // Container names are assigned to the brokers in order.
         let free = lab.brokers().into_iter().find(|node| !lab.given.values().any(|known| known == node));
         if let Some(node) = free.map(str::to_owned) {
             lab.given.insert(name.to_lowercase().replace('_', "-"), node);
@@ -402,7 +404,7 @@ fn logs(host: &mut Host, io: &Io, line: &Line<'_>) -> Outcome {
     };
     let entries = host.lab.as_ref().map_or(&[][..], Lab::timeline);
     let of_nodes = entries.iter().filter(|entry| nodes.contains(&entry.who));
-    // Sheets look for this line to know that a server is ready.
+    // Lab sheets search for this line to check that a server is ready.
     let started = |node: &String| {
         let id = node.strip_prefix("broker-")?;
         let text =
@@ -450,7 +452,8 @@ fn containers(host: &Host, line: &Line<'_>) -> String {
     text
 }
 
-/// Nodes are leaving: what is late is killed, and `restart` starts them again.
+/// Polls nodes that are shutting down. Kills those that miss the deadline, and starts all of them again for
+/// `restart`.
 pub fn run_leaving(host: &mut Host, nodes: &[String], until: u64, again: bool) -> State {
     let now = host.now();
     let Some(lab) = &host.lab else { return State::Ended(0) };
@@ -468,7 +471,7 @@ pub fn run_leaving(host: &mut Host, nodes: &[String], until: u64, again: bool) -
     State::Ended(0)
 }
 
-/// The id of a node's container.
+/// Returns a stable container ID for a node.
 fn id(node: &str) -> String {
     let hash = node
         .bytes()

@@ -36,7 +36,8 @@ pub fn filter(host: &mut Host, script: &Script, io: &Io, words: &[String]) -> Ou
     Outcome::Ended(status.unwrap_or(0))
 }
 
-/// In a node's container, `server.properties` says what the node was started with, wherever it lies.
+/// Inside a node's container, any path that ends in `server.properties` reads as the node's startup
+/// configuration.
 fn settings_in_container(host: &Host, script: &Script, paths: &[String]) -> Option<String> {
     let node = script.place.on.as_ref()?;
     let asked =
@@ -44,7 +45,7 @@ fn settings_in_container(host: &Host, script: &Script, paths: &[String]) -> Opti
     host.lab.as_ref()?.settings_of(node).filter(|_| asked)
 }
 
-/// Lets a filter take what there is.
+/// Feeds the available standard input to a filter.
 pub fn run_filter(host: &mut Host, filter: &mut Filter, io: &Io) -> State {
     let (text, ended) = match io.input {
         Source::Pipe(pipe) => match host.pipes.get_mut(&pipe) {
@@ -57,7 +58,7 @@ pub fn run_filter(host: &mut Host, filter: &mut Filter, io: &Io) -> State {
     feed(host, filter, io, &text, ended)
 }
 
-/// Gives a filter text.
+/// Feeds `text` to a filter and writes its output.
 pub fn feed(host: &mut Host, filter: &mut Filter, io: &Io, text: &str, ended: bool) -> State {
     let (out, mut status) = filter.take(text, ended);
     for path in filter.tee_paths() {

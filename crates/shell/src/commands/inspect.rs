@@ -5,10 +5,10 @@ use crate::cluster::{expectations, rate, status};
 use crate::host::Host;
 use crate::lang::state::Io;
 
-/// Shows the cluster: how it is, why it is so, or how fast.
+/// Runs `status`, `why` or `rate`.
 pub fn look(host: &mut Host, io: &Io, name: &str, words: &[String]) -> Outcome {
     let Some(lab) = &mut host.lab else {
-        host.write(&io.out, "no cluster runs: docker compose up -d starts one\n");
+        host.write(&io.out, "no cluster is running; start one with docker compose up -d\n");
         return Outcome::Ended(0);
     };
     let shown = match name {

@@ -15,7 +15,7 @@ pub fn list(call: Call<'_>) -> Outcome {
     call.print(&text)
 }
 
-/// `kill [-9] %1` for jobs, and the numbers of `jps` for servers.
+/// `kill [-9] %JOB` for jobs, and `kill [-9] PID` for the servers that `jps` lists.
 pub fn kill(host: &mut Host, io: &Io, words: &[String]) -> Outcome {
     let hard = words.iter().any(|word| word == "-9" || word == "-KILL" || word == "-SIGKILL");
     let Some(target) = words[1..].iter().find(|word| !word.starts_with('-')) else {
@@ -33,13 +33,14 @@ pub fn kill(host: &mut Host, io: &Io, words: &[String]) -> Outcome {
     let servers = servers::servers(host);
     let is_job = target.starts_with('%');
     let server = servers.iter().find(|(pid, _)| Some(*pid) == number && !is_job);
-    // The number in a sheet is one of its author's machine. What `ps … | grep …` has just shown here is meant.
+    // A PID in a lab sheet comes from the author's machine. Use the server that `ps … | grep …` has just
+    // printed instead.
     let was_shown = |pid: u32| host.shown.split_whitespace().any(|word| word.parse() == Ok(pid));
     let mut meant = servers.iter().filter(|(pid, _)| number.is_some() && !is_job && was_shown(*pid));
     let server = server.or_else(|| meant.next().filter(|_| meant.next().is_none()));
     if let Some((pid, node)) = server.filter(|(pid, _)| Some(*pid) != number) {
         let text =
-            format!("  = note: {target} is a number of the sheet; taken for {pid}, which is {node} here\n");
+            format!("  = note: PID {target} comes from the lab sheet; using {pid} ({node}) instead\n");
         host.write(&io.err, &text);
     }
     match server {
@@ -54,12 +55,12 @@ pub fn kill(host: &mut Host, io: &Io, words: &[String]) -> Outcome {
         None => fail(
             host,
             io,
-            &format!("bash: kill: {target}: no such job\n  = help: `jobs` and `jps` list what runs"),
+            &format!("bash: kill: {target}: no such job\n  = help: `jobs` and `jps` list the running processes"),
         ),
     }
 }
 
-/// Ends everything that belongs to a job, as ^C does: Kafka's tools and servers end in an orderly way.
+/// Ends all tasks of a job, as ^C does. Kafka tools and servers shut down gracefully.
 pub fn interrupt(host: &mut Host, job: TaskId) {
     let ids: Vec<TaskId> = host.tasks.iter().filter(|(_, task)| task.job == job).map(|(id, _)| *id).collect();
     for id in ids {

@@ -1,9 +1,9 @@
-//! `kcat`, which used to be `kafkacat`: Kafka's own tools take its place.
+//! Translates `kcat` (formerly `kafkacat`) command lines to Kafka's own tools.
 
-/// Letters behind which a value stands.
+/// Short options that take a value.
 const VALUES: &str = "btpoKDfcGXFrskHzdlm";
 
-/// What kcat was asked for.
+/// A parsed kcat command line.
 #[derive(Default)]
 struct Asked {
     mode: Option<char>,
@@ -41,7 +41,7 @@ impl Asked {
         self.values.iter().rev().find(|(known, _)| *known == letter).map(|(_, value)| value.as_str())
     }
 
-    /// From where a consumer reads.
+    /// Returns the console consumer's options for the start offset.
     fn offset(&self) -> Result<Vec<String>, String> {
         let partition = self.value('p');
         let from = match self.value('o') {
@@ -49,7 +49,7 @@ impl Asked {
             Some("end" | "latest") => "latest",
             Some(number) if number.parse::<u64>().is_ok() => number,
             Some(other) => {
-                return Err(format!("kcat: -o {other}: here it knows beginning, end, and an offset with -p"));
+                return Err(format!("kcat: -o {other}: this shell supports beginning, end, or an offset with -p"));
             }
         };
         Ok(match (partition, from) {
@@ -57,12 +57,12 @@ impl Asked {
             (None, "earliest") => words(&["--from-beginning"]),
             (None, "latest") => Vec::new(),
             (None, _) => {
-                return Err(format!("kcat: -o {from}: an offset belongs to a partition: -p 0 -o {from}"));
+                return Err(format!("kcat: -o {from}: an offset requires a partition: -p 0 -o {from}"));
             }
         })
     }
 
-    /// What a consumer prints of a message besides its value.
+    /// Returns the formatter options for the fields that are printed in addition to the value.
     fn printed(&self) -> Vec<String> {
         let mut all = Vec::new();
         let format = self.value('f').unwrap_or_default();
@@ -90,7 +90,7 @@ fn words(all: &[&str]) -> Vec<String> {
     all.iter().map(|word| (*word).to_owned()).collect()
 }
 
-/// Kafka's command for one of kcat's, or why there is none. `piped` says that something is sent to it.
+/// Translates a kcat command to a Kafka tool. `piped` is true if standard input is a pipe.
 pub fn of_today(line: &[String], piped: bool) -> Result<Vec<String>, String> {
     let asked = read(&line[1..]);
     let server = asked.value('b').unwrap_or("localhost:9092");
@@ -105,7 +105,7 @@ pub fn of_today(line: &[String], piped: bool) -> Result<Vec<String>, String> {
         'L' => words(&["kafka-topics", "--bootstrap-server", server, "--describe"]),
         'P' => words(&["kafka-console-producer", "--bootstrap-server", server]),
         'C' => words(&["kafka-console-consumer", "--bootstrap-server", server]),
-        _ => return Err("kcat -Q: kafka-get-offsets --time shows offsets by time".to_owned()),
+        _ => return Err("kcat -Q: not supported; use kafka-get-offsets --time to look up offsets by time".to_owned()),
     };
     all.extend(topic);
     match mode {
@@ -164,7 +164,7 @@ mod tests {
                 false,
                 "kafka-console-consumer --bootstrap-server a:1 --topic c --group g",
             ),
-            ("kcat -C -t c -o -3", false, "kcat: -o -3: here it knows beginning, end, and an offset with -p"),
+            ("kcat -C -t c -o -3", false, "kcat: -o -3: this shell supports beginning, end, or an offset with -p"),
             ("kcat -C", false, "kcat: -t TOPIC is missing"),
         ] {
             assert_eq!(told(line, piped), expected, "{line}");

@@ -1,4 +1,4 @@
-//! Finds out what a command is: Kafka's, docker's, the shell's own, or something that this lab does not have.
+//! Dispatches a command by name: to a Kafka tool, docker, a built-in, or a hint for unsupported commands.
 //!
 //! To add a command, write a function in one of the submodules and give it a row in [`COMMANDS`].
 
@@ -57,14 +57,14 @@ const COMMANDS: &[(&[&str], Command)] = &[
 /// Commands that the interpreter or the session handles before the table is consulted.
 const HANDLED_ELSEWHERE: [&str; 7] = ["read", "back", "history", "pace", "tab", "save", "fg"];
 
-/// Words before a command that change nothing here.
+/// Wrapper commands that have no effect in this shell and are skipped.
 const BEFORE: [&str; 7] = ["sudo", "nohup", "time", "winpty", "exec", "command", "env"];
 
-/// Words that the language of the shell has for itself.
+/// Reserved words of the shell language.
 const RESERVED: [&str; 12] =
     ["while", "until", "for", "if", "case", "function", "{", "!", "[[", "do", "then", "time"];
 
-/// Whether there is an answer to a command of this name, and be it what to do instead.
+/// True if the shell recognizes `word` as a command, including unsupported commands for which it has a hint.
 pub fn knows(host: &Host, place: &Place, word: &str) -> bool {
     let name = plain_name(word);
     word.contains(['=', '$', '(', '`', ';'])
@@ -82,7 +82,7 @@ pub fn is_utility(name: &str) -> bool {
     builtins::NAMES.contains(&name) || filter::NAMES.contains(&name)
 }
 
-/// Runs a command, or says what becomes of it.
+/// Runs a simple command, or returns how the script must continue it.
 pub fn dispatch(host: &mut Host, script: &mut Script, io: &Io, mut words: Vec<String>) -> Outcome {
     while words.len() > 1 && BEFORE.contains(&words[0].as_str()) {
         words.remove(0);
@@ -96,7 +96,7 @@ pub fn dispatch(host: &mut Host, script: &mut Script, io: &Io, mut words: Vec<St
     }
     let key = builtins::alias(&words[0]);
     if let Some(text) = script.place.variables.get(&key) {
-        // Inside, the name means what it meant before.
+        // An alias is not expanded recursively.
         let mut place = script.place.clone();
         place.variables.remove(&key);
         let rest: String = words[1..].iter().map(|word| format!(" {}", sim::text::word(word))).collect();
@@ -129,7 +129,7 @@ fn kcat(Call { host, script, io, name, words }: Call<'_>) -> Outcome {
     match kcat::of_today(words, matches!(io.input, Source::Pipe(_))) {
         Ok(today) => {
             let shown: Vec<_> = today.iter().map(|word| sim::text::word(word)).collect();
-            host.write(&io.err, &format!("  = note: {name} is taken for {}\n", shown.join(" ")));
+            host.write(&io.err, &format!("  = note: running {name} as {}\n", shown.join(" ")));
             tool::kafka(host, &script.place, io, today)
         }
         Err(why) => fail(host, io, &why),

@@ -1,4 +1,4 @@
-//! Kafka's servers on the lab host itself: `kafka-server-start.sh FILE` and what belongs to it.
+//! Brokers started directly on the lab host: `kafka-server-start.sh FILE` and related commands.
 
 use std::sync::Arc;
 
@@ -17,10 +17,11 @@ use crate::host::Host;
 use crate::host::task::Body;
 use crate::lang::state::{Io, Place};
 
-/// A lab host has room for so many brokers besides the first.
+/// Broker IDs below this are provisioned as spares, so that more servers can be started later.
 const ROOM: i32 = 5;
 
-/// Settings that the lab's network, its disks and its own controller decide.
+/// Settings that the lab overrides because they depend on its network, disks and controller. A trailing dot
+/// marks a prefix.
 const OWN: [&str; 12] = [
     "node.id",
     "broker.id",
@@ -41,13 +42,13 @@ fn settings(text: &str) -> Result<SortedMap<String, String>, LoadError> {
     Ok(all.into_iter().map(|(key, value)| (key, value.trim().to_owned())).collect())
 }
 
-/// The last number in a file's name: that of `server-2.properties`.
+/// Returns the last number in a file name, such as 2 for `server-2.properties`.
 fn number_in(path: &str) -> Option<i32> {
     let name = path.rsplit('/').next()?;
     name.split(|c: char| !c.is_ascii_digit()).rfind(|part| !part.is_empty())?.parse().ok()
 }
 
-/// The port at which clients are to find a server.
+/// Returns the port of a server's client listener.
 fn port(settings: &SortedMap<String, String>) -> Option<u16> {
     let listeners = settings.get("advertised.listeners").or_else(|| settings.get("listeners"))?;
     let clients = listeners.split(',').find(|listener| !listener.trim().starts_with("CONTROLLER"))?;
@@ -64,7 +65,7 @@ pub fn start_server(host: &mut Host, place: &Place, io: &Io, words: &[String]) -
         let usage = "USAGE: kafka-server-start [-daemon] server.properties [--override property=value]*";
         return refuse(host, usage);
     };
-    // Older releases had the files of KRaft in a folder of their own.
+    // Older Kafka releases kept the KRaft files in `config/kraft`.
     let at = absolute(&place.cwd, path);
     let text = host.files.text(&at).or_else(|| host.files.text(&at.replace("/kraft/", "/"))).cloned();
     let file = path.rsplit('/').next().unwrap_or(path).to_owned();
@@ -81,10 +82,10 @@ pub fn start_server(host: &mut Host, place: &Place, io: &Io, words: &[String]) -
     let overrides = words.iter().zip(&words[1..]).filter(|(option, _)| *option == "--override");
     given.extend(overrides.filter_map(|(_, pair)| pair.split_once('=')).map(|(k, v)| (k.into(), v.into())));
     if given.get("process.roles").is_some_and(|roles| roles == "controller") {
-        host.write(&io.out, "  = note: the lab has its controller already\n");
+        host.write(&io.out, "  = note: the lab's controller is already running\n");
         return Outcome::Ended(0);
     }
-    // Whoever copies a file for a further server adds `broker.id`, and leaves `node.id` as it was.
+    // Users who copy the file for another server add `broker.id` and leave `node.id` unchanged.
     let id = given.get("broker.id").or_else(|| given.get("node.id")).and_then(|id| id.parse().ok());
     let is_first = host.lab.is_none();
     if is_first && let Err(why) = first_server(host, id.unwrap_or(0), &given) {
@@ -111,14 +112,14 @@ pub fn start_server(host: &mut Host, place: &Place, io: &Io, words: &[String]) -
     }
 }
 
-/// The node that a properties file has made, from which the whole cluster comes.
+/// Returns the node that was imported from this properties file, if any.
 fn of_file(host: &Host, file: &str) -> Option<String> {
     let is_it = |name: &String| name.rsplit('/').next() == Some(file);
     let aliases = host.setup.aliases.iter();
     aliases.filter(|alias| alias.names.iter().any(is_it)).map(|alias| alias.node.clone()).next()
 }
 
-/// Such a node runs with its cluster, or starts again.
+/// Attaches to an imported node, which starts with its cluster. Restarts the node if it is down.
 fn attach(host: &mut Host, io: &Io, words: &[String], node: &str) -> Outcome {
     let is_down = |lab: &Lab| matches!(lab.node_state(node), ProcState::Down | ProcState::Halted);
     let started = host.lab().map(|lab| is_down(lab)).and_then(|down| match down {
@@ -136,7 +137,8 @@ fn attach(host: &mut Host, io: &Io, words: &[String], node: &str) -> Outcome {
     }
 }
 
-/// Sheets come with files such as `server1.properties`: what such a file would say follows from its name.
+/// Creates a file such as `server1.properties` that a lab sheet assumes to exist. The broker ID is taken from
+/// its name.
 fn file_of_the_sheet(host: &mut Host, io: &Io, at: &str, file: &str) -> Option<Arc<str>> {
     let id = number_in(file).filter(|_| file.ends_with(".properties"))?;
     let text = host.files.text("/opt/kafka/config/server.properties")?.to_string();
@@ -145,12 +147,12 @@ fn file_of_the_sheet(host: &mut Host, io: &Io, at: &str, file: &str) -> Option<A
     host.files.make_folder(folder);
     host.files.write(at, &text, false).ok()?;
     let note =
-        format!("{file} belongs to the sheet; here it is a copy of server.properties with broker.id={id}");
+        format!("{file} comes with the lab sheet; created it as a copy of server.properties with broker.id={id}");
     host.write(&io.err, &format!("  = note: {note}\n"));
     Some(text.into())
 }
 
-/// A cluster of one broker, with room for others.
+/// Starts a cluster with one running broker and several spares.
 fn first_server(host: &mut Host, id: i32, given: &SortedMap<String, String>) -> Result<(), String> {
     let own = |key: &str| OWN.iter().any(|own| key == *own || (own.ends_with('.') && key.starts_with(own)));
     let config = given.iter().filter(|(key, _)| !own(key));
@@ -181,7 +183,8 @@ fn first_server(host: &mut Host, id: i32, given: &SortedMap<String, String>) -> 
         .collect();
     for node in spare {
         lab.play(Deed::Stop(node.clone(), true))?;
-        // The cluster must not count on a broker that nobody has started yet.
+        // Unregister the spare, so that the controller does not assign replicas to a broker that has not been
+        // started.
         let id = node.rsplit('-').next().unwrap_or_default();
         let line = format!("kafka-cluster unregister --bootstrap-server {first}:9092 --id {id}");
         let words = line.split(' ').map(str::to_owned).collect();
@@ -192,7 +195,8 @@ fn first_server(host: &mut Host, id: i32, given: &SortedMap<String, String>) -> 
     Ok(())
 }
 
-/// The node that a file means. A copy that still has the id of its original is known by its name.
+/// Returns the node to start for a properties file. If a copy still has the ID of its original, the number in
+/// its name is used.
 fn server(host: &mut Host, io: &Io, path: &str, id: i32) -> Result<String, String> {
     let lab = host.lab()?;
     let name = |id: i32| format!("broker-{id}");
@@ -204,20 +208,20 @@ fn server(host: &mut Host, io: &Io, path: &str, id: i32) -> Result<String, Strin
         return Ok(name(id));
     }
     if lab.spare.is_empty() && lab.ports.is_empty() {
-        // Docker has started this cluster, with all its brokers.
-        let help = "`docker compose down` ends this cluster; then the file starts another one";
-        return Err(format!("{path}: broker {id} runs already, or is not in this cluster\n  = help: {help}"));
+        // The cluster was started by docker, with all of its brokers.
+        let help = "remove this cluster with `docker compose down`, then start a new one from the file";
+        return Err(format!("{path}: broker {id} is already running, or is not part of this cluster\n  = help: {help}"));
     }
     let other = number_in(path).filter(|other| is_free(*other));
     let Some(other) = other else {
         let known = lab.nodes().iter().any(|n| n.name == name(id));
-        let why = if known { "runs already" } else { "has no room on this host" };
+        let why = if known { "is already running" } else { "is not available on this host" };
         return Err(format!(
             "{path}: broker {id} {why}\n  = help: give the file another id: echo broker.id=2 >> {path}"
         ));
     };
     let text = format!(
-        "  = note: {path} has the id of a server that runs; taken for broker {other}, as its name says\n"
+        "  = note: {path} has the id of a running server; starting broker {other} instead, as the file name suggests\n"
     );
     host.write(&io.err, &text);
     Ok(name(other))
@@ -232,7 +236,7 @@ fn serve(host: &mut Host, io: &Io, node: &str, port: Option<u16>) {
     if let Some(port) = port.or(next).filter(|_| !is_named) {
         lab.ports.insert(port, node.to_owned());
     }
-    // Kafka says that it has started once the controller has let it in.
+    // Kafka logs "started" only after the controller has unfenced the broker.
     for _ in 0..200 {
         let serves = lab.look().is_some_and(|look| look.node_state(node) == "running");
         if serves || lab.pass(50_000_000, Default::default()).is_err() {
@@ -247,7 +251,7 @@ fn serve(host: &mut Host, io: &Io, node: &str, port: Option<u16>) {
     host.write(&io.out, &text);
 }
 
-/// `kafka-server-stop.sh`: all servers of this host, or the one of this container.
+/// `kafka-server-stop.sh`: stops all servers on the lab host, or only the one in the current container.
 pub fn stop_servers(host: &mut Host, place: &Place, io: &Io) -> Outcome {
     let Some(lab) = &host.lab else {
         host.write(&io.out, "No kafka server to stop\n");
@@ -274,7 +278,7 @@ pub fn stop_node(host: &mut Host, node: &str) {
     }
 }
 
-/// `jps`, `ps aux` and their like: a line for each server, with the file that it was started with.
+/// Renders the output of `jps` or `ps`: one line per server, with the file that it was started from.
 pub fn processes(host: &Host, words: &[String]) -> String {
     let options: String = words[1..].iter().map(|word| word.trim_start_matches('-')).collect();
     let has_user = words[0] == "ps" && options.contains(['u', 'f']);
@@ -290,26 +294,26 @@ pub fn processes(host: &Host, words: &[String]) -> String {
     servers(host).into_iter().map(line).collect()
 }
 
-/// The servers with the numbers by which `kill` knows them.
+/// Returns the PID and name of each running server.
 pub fn servers(host: &Host) -> Vec<(u32, String)> {
     let Some(lab) = &host.lab else { return Vec::new() };
     let runs = lab.nodes().iter().filter(|node| lab.node_state(&node.name) == ProcState::Running);
     runs.map(|node| (1_000 + node.id.unsigned_abs(), node.name.clone())).collect()
 }
 
-/// `kafka-storage random-uuid` and `format`: the lab's disks are formatted.
+/// `kafka-storage random-uuid` and `format`. The lab's disks are already formatted.
 pub fn storage(host: &mut Host, io: &Io, words: &[String]) -> Outcome {
     let text = match words.get(1).map(String::as_str) {
         Some("random-uuid") => {
-            // Drawn from the seed, and another one each time.
+            // Derived from the seed, and different on each call.
             let from = host.setup.seed.wrapping_add(u64::from(host.number()) << 32 | 1);
             let draw = (from ^ from >> 29).wrapping_mul(0x9e37_79b9_7f4a_7c15);
             let letters = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
             let letter = |i: u32| char::from(letters[(draw.rotate_left(i * 11) % 62) as usize]);
             (0..22).map(letter).chain(['\n']).collect()
         }
-        Some("format") => "  = note: the disks of this lab are formatted already\n".to_owned(),
-        _ => return fail(host, io, "kafka-storage: here it knows random-uuid and format"),
+        Some("format") => "  = note: the disks of this lab are already formatted\n".to_owned(),
+        _ => return fail(host, io, "kafka-storage: this shell supports only random-uuid and format"),
     };
     host.write(&io.out, &text);
     Outcome::Ended(0)

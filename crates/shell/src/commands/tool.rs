@@ -1,4 +1,5 @@
-//! Kafka's tools: their words as a lab sheet has them, their input, their output, and what helps if they refuse.
+//! Runs Kafka's tools: translates a lab sheet's arguments, connects input and output, and adds hints when a
+//! tool fails.
 
 use serde_json::Value;
 
@@ -12,7 +13,7 @@ use crate::host::task::{Body, Tool};
 use crate::lang::state::{Io, Place, Sink, Source, State, TaskId};
 use crate::tutorial::unsupported;
 
-/// Options behind which addresses stand.
+/// Options whose value is a list of addresses.
 const ADDRESSES: [&str; 4] =
     ["--bootstrap-server", "--bootstrap-controller", "--broker-list", "--bootstrap-servers"];
 
@@ -25,7 +26,7 @@ fn has(words: &[String], option: &str) -> bool {
     words.iter().any(|word| word == option || word.split_once('=').is_some_and(|(name, _)| name == option))
 }
 
-/// Whether a tool goes on until somebody ends it.
+/// True if the tool keeps running until it is interrupted.
 pub fn runs_on(tool: &Tool, io: &Io) -> bool {
     let words = &tool.words;
     match words.first().map_or("", String::as_str) {
@@ -37,7 +38,7 @@ pub fn runs_on(tool: &Tool, io: &Io) -> bool {
     }
 }
 
-/// A `kafka-*` command, as it was typed in a place.
+/// Prepares a `kafka-*` command that was typed in the given environment.
 pub fn kafka(host: &mut Host, place: &Place, io: &Io, mut words: Vec<String>) -> Outcome {
     let lab = match host.lab() {
         Ok(lab) => &*lab,
@@ -58,7 +59,8 @@ pub fn kafka(host: &mut Host, place: &Place, io: &Io, mut words: Vec<String>) ->
         behind = ADDRESSES.contains(&word.as_str());
     }
     if words[0] == "kafka-dump-log" {
-        // Files of a container are known by its name; those of a server on this host lie on its disk.
+        // The tool addresses files as `NODE:PATH`. The node is the current container, or the server whose log
+        // directory contains the path.
         let there = |path: &str| match (on, names::on_disk(lab, path)) {
             (Some(node), Some((_, there))) => format!("{node}:{there}"),
             (Some(node), None) => format!("{node}:{path}"),
@@ -84,7 +86,7 @@ pub fn kafka(host: &mut Host, place: &Place, io: &Io, mut words: Vec<String>) ->
     Outcome::Runs(Body::Tool(Tool { words, on: place.on.clone(), files, proc: None, input_ended: false }))
 }
 
-/// Starts a tool, or gives it what has come for it.
+/// Starts a tool, or forwards new input to it and checks whether it has exited.
 pub fn run_tool(host: &mut Host, tool: &mut Tool, io: &Io, behind: bool) -> State {
     match tool.proc {
         None => start_tool(host, tool, io, behind),
@@ -139,7 +141,7 @@ fn start_tool(host: &mut Host, tool: &mut Tool, io: &Io, behind: bool) -> State 
     State::Ended(1)
 }
 
-/// What somebody sees is kept for the file that the session may be saved to.
+/// Records what the user has seen as expectations for the saved scenario.
 fn see(host: &mut Host, what: impl Fn(&Lab) -> Vec<Value>) {
     let seen = host.lab.as_mut().map_or(Ok(()), |lab| lab.see(what));
     if let Err(why) = seen {
@@ -147,7 +149,7 @@ fn see(host: &mut Host, what: impl Fn(&Lab) -> Vec<Value>) {
     }
 }
 
-/// The same for a consumer's last words.
+/// Records the message count that a console consumer printed on exit.
 fn see_end(host: &mut Host, proc: sim::world::ProcId, said: &str) {
     let name = host.lab.as_ref().map_or_else(String::new, |lab| lab.name(proc));
     if let Some(expect) = expectations::by_consumer(&name, said) {
@@ -155,7 +157,7 @@ fn see_end(host: &mut Host, proc: sim::world::ProcId, said: &str) {
     }
 }
 
-/// Whether something else on this host must go on while a tool runs.
+/// True if another task on this host must make progress while a tool runs.
 fn is_busy(host: &Host) -> bool {
     host.tasks.values().any(|task| match (&task.state, &task.body) {
         (State::Asleep(_), _) => true,
@@ -205,7 +207,7 @@ fn tell(host: &mut Host, tool: &Tool, io: &Io, out: &str, err: &str, status: i32
     }
 }
 
-/// Where the consumers of a group run that has to be empty first.
+/// Prints the terminals that run consumers of a group that must be empty for the command.
 fn tell_members(host: &mut Host, tool: &Tool, io: &Io) {
     let behind = |words: &[String]| {
         words.iter().zip(&words[1..]).find(|(option, _)| *option == "--group").map(|(_, group)| group.clone())
@@ -220,12 +222,12 @@ fn tell_members(host: &mut Host, tool: &Tool, io: &Io) {
     let tabs = host.tabs.iter().filter(|tab| tab.front.is_some_and(is_member));
     let names: Vec<String> = tabs.map(|tab| format!("`tab {}`", tab.name)).collect();
     if !names.is_empty() {
-        let text = format!("  = help: end its consumers first, each with ^C: {}\n", names.join(", "));
+        let text = format!("  = help: first stop the group's consumers with ^C in these terminals: {}\n", names.join(", "));
         host.write(&io.err, &text);
     }
 }
 
-/// What helps if a tool has asked where nobody is, or only nodes that are down.
+/// Returns a hint if a bootstrap address is unknown, or if all of them are down.
 fn of_addresses(host: &Host, words: &[String]) -> Option<String> {
     let lab = host.lab.as_ref()?;
     let lists =
@@ -240,10 +242,10 @@ fn of_addresses(host: &Host, words: &[String]) -> Option<String> {
     let other = lab.brokers().into_iter().find(|name| !is_down(name))?;
     let hosts: Vec<&str> = given.into_iter().map(|(host, _)| host).collect();
     (!hosts.is_empty() && hosts.iter().all(|host| is_down(host)))
-        .then(|| format!("{} is down; ask another broker: --bootstrap-server {other}:9092", hosts.join(", ")))
+        .then(|| format!("{} is down; try another broker: --bootstrap-server {other}:9092", hosts.join(", ")))
 }
 
-/// SIGTERM for a tool; what it says at its end is shown.
+/// Sends SIGTERM to a tool and prints its final output.
 pub fn end_tool(host: &mut Host, tool: &Tool, io: &Io) {
     let Some(proc) = tool.proc else { return };
     end_process(host, proc);
@@ -255,7 +257,7 @@ pub fn end_tool(host: &mut Host, tool: &Tool, io: &Io) {
     }
 }
 
-/// SIGTERM for a process, and its end.
+/// Sends SIGTERM to a process and waits for it to exit.
 pub fn end_process(host: &mut Host, proc: sim::world::ProcId) {
     if let Some(lab) = host.lab.as_mut().filter(|lab| !lab.has_ended(proc)) {
         let name = lab.name(proc);
@@ -269,7 +271,7 @@ fn is_address_option(name: &str) -> bool {
     name == "bootstrap.servers" || ADDRESSES.contains(&name)
 }
 
-/// A properties file in which the lab's addresses stand.
+/// Translates the value of `bootstrap.servers` in a properties file to the lab's addresses.
 fn with_addresses(text: &str, addresses: impl Fn(&str) -> String) -> String {
     let line = |line: &str| match line.split_once('=') {
         Some((name, list)) if name.trim() == "bootstrap.servers" => format!("{name}={}\n", addresses(list)),

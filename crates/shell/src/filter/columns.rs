@@ -1,24 +1,24 @@
-//! `awk` and `tr`, as lab sheets use them: columns, sums and single characters.
+//! The subset of `awk` and `tr` that lab sheets use: printing columns, sums, and translating characters.
 
 use regex::Regex;
 
-/// Which lines `awk` takes.
+/// Selects the lines that an `awk` program applies to.
 #[derive(Clone, Debug)]
 enum Lines {
     All,
     Like(Regex),
-    /// `NR` and an operator.
+    /// Compares `NR` with a number, using the first character of the operator.
     Numbered(char, usize),
 }
 
-/// A part of what is printed.
+/// An operand of `print`.
 #[derive(Clone, Debug)]
 enum Part {
     Text(String),
-    /// From 1; 0 is the whole line.
+    /// One-based; 0 is the whole line.
     Column(usize),
     Last,
-    /// What was added up.
+    /// The running sum.
     Sum,
 }
 
@@ -28,14 +28,14 @@ pub struct Awk {
     lines: Lines,
     between: Option<char>,
     parts: Vec<Part>,
-    /// What was added up, and what is printed behind the last line.
+    /// The running sum and the operands of the `print` in the `END` block.
     sum: Option<(i64, Vec<Part>)>,
 }
 
 impl Awk {
-    /// Reads a program, or says what this one knows.
+    /// Parses a program. The error lists the supported forms.
     pub fn new(text: &str, between: Option<char>) -> Result<Awk, String> {
-        let known = "here it knows {print $1, $2}, /TEXT/ or NR>1 before it, and {sum += $6} END {print sum}";
+        let known = "unsupported program; this shell supports {print $1, $2}, optionally after /TEXT/ or NR>1, and {sum += $6} END {print sum}";
         let read = || {
             let (before, rest) = text.split_once('{')?;
             let (body, end) = rest.split_once('}')?;
@@ -67,7 +67,7 @@ impl Awk {
         read().ok_or_else(|| format!("awk: {text}: {known}"))
     }
 
-    /// Takes a line; what it prints.
+    /// Processes one input line and returns its output, if any.
     pub fn line(&mut self, line: &str, number: usize) -> Option<String> {
         let wanted = match &self.lines {
             Lines::All => true,
@@ -101,7 +101,7 @@ impl Awk {
         }
     }
 
-    /// What it prints behind the last line.
+    /// Returns the output of the `END` block.
     pub fn end(&self) -> Option<String> {
         let (sum, parts) = self.sum.as_ref()?;
         let text = |part: &Part| match part {
@@ -123,7 +123,7 @@ fn part(text: &str, sum: &str) -> Option<Part> {
     }
 }
 
-/// `$1, $2` with a space between, `$1 ":" $2` without one.
+/// Parses the operands of `print`: `$1, $2` are separated by a space, `$1 ":" $2` are not.
 fn parts(text: &str, sum: &str) -> Option<Vec<Part>> {
     let mut all = Vec::new();
     let mut rest = text.trim();
@@ -159,14 +159,15 @@ pub struct Tr {
 }
 
 impl Tr {
-    /// By its characters; without a second text they are taken out. If it squeezes, one of several alike stays.
+    /// Without `to`, the characters of `from` are deleted. With `squeezes`, repeated characters collapse into
+    /// one.
     pub fn new(from: &str, to: Option<&str>, squeezes: bool) -> Tr {
         let from = characters(from);
         let to = to.map_or_else(|| if squeezes { from.clone() } else { Vec::new() }, characters);
         Tr { from, to, squeezes }
     }
 
-    /// A text with its characters changed.
+    /// Returns `text` with its characters translated.
     pub fn text(&self, text: &str) -> String {
         let changed = |c: char| match self.from.iter().position(|known| *known == c) {
             Some(at) => self.to.get(at).or(self.to.last()).copied(),

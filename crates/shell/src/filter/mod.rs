@@ -1,4 +1,5 @@
-//! Commands that read text and print some of it: they take it as it comes, so that `… | grep` works on what runs on.
+//! Text filters such as `grep` and `sort`. They process input incrementally, so `… | grep` works on a command
+//! that is still running.
 
 mod columns;
 
@@ -7,22 +8,21 @@ use regex::Regex;
 use crate::files::{Files, absolute};
 use columns::{Awk, Tr};
 
-/// The names of the filters.
 pub const NAMES: [&str; 15] = [
     "cat", "grep", "egrep", "head", "tail", "wc", "sort", "uniq", "tee", "sed", "cut", "more", "less", "awk",
     "tr",
 ];
 
-/// A filter at work.
+/// A running filter.
 #[derive(Clone, Debug)]
 pub struct Filter {
     kind: Kind,
-    /// The beginning of a line, or all lines for those that wait for the end.
+    /// An incomplete line, or all input for filters that need it before they can print.
     held: String,
-    /// Lines taken so far.
+    /// Number of lines processed so far.
     lines: usize,
     hits: usize,
-    /// So many lines behind the last hit are still printed.
+    /// Remaining lines of trailing context (`grep -A`).
     left: usize,
 }
 
@@ -63,7 +63,7 @@ enum Kind {
         by: String,
         all: bool,
     },
-    /// Columns, or single characters without a delimiter.
+    /// Selects fields, or characters if there is no delimiter.
     Cut {
         delimiter: Option<char>,
         fields: Vec<(usize, usize)>,
@@ -72,7 +72,7 @@ enum Kind {
     Tr(Tr),
 }
 
-/// Cuts characters out of each line, or fields between delimiters.
+/// Parses the options of `cut`, which selects either characters or delimited fields.
 fn columns(characters: Option<&str>, fields: Option<&str>, delimiter: Option<&str>) -> Result<Kind, String> {
     let (list, delimiter) = match characters {
         Some(list) => (Some(list), None),
@@ -91,12 +91,12 @@ impl Filter {
         }
     }
 
-    /// Reads a filter's arguments; the files that it reads instead of standard input come back too.
+    /// Parses a filter's arguments. Also returns the files to read instead of standard input.
     pub fn new(words: &[String]) -> Result<(Filter, Vec<String>), String> {
         let name = words[0].as_str();
         let (options, mut rest): (Vec<&String>, Vec<String>) = split(name, &words[1..]);
         if let Some(option) = options.iter().find(|option| !is_known(name, option)) {
-            return Err(format!("{name}: {option}: this option is not known here"));
+            return Err(format!("{name}: {option}: this shell does not support this option"));
         }
         let value_of = |letter: &str| {
             let at = options.iter().position(|option| option.starts_with(letter))?;
@@ -147,7 +147,7 @@ impl Filter {
                 Kind::Awk(Awk::new(&first("a program such as '{print $1}'")?, between)?)
             }
             "tr" => {
-                let from = first("the characters to change")?;
+                let from = first("the characters to translate")?;
                 let to = if has('d') || rest.is_empty() { None } else { Some(rest.remove(0)) };
                 Kind::Tr(Tr::new(&from, to.as_deref(), has('s')))
             }
@@ -157,18 +157,19 @@ impl Filter {
         Ok((Filter { kind, held: String::new(), lines: 0, hits: 0, left: 0 }, rest))
     }
 
-    /// Whether it waits for more of a file.
+    /// True for `tail -f`, which never exits by itself.
     pub fn runs_on(&self) -> bool {
         matches!(self.kind, Kind::Tail(_, true))
     }
 
-    /// Takes text; what it prints, and its exit status once it has ended.
+    /// Processes a chunk of input. Returns the output and, once the filter has finished, its exit status.
     pub fn take(&mut self, text: &str, ended: bool) -> (String, Option<i32>) {
         let mut out = String::new();
         let mut held = std::mem::take(&mut self.held);
         held.push_str(text);
         if let Kind::Tr(tr) = &self.kind {
-            // Line breaks are characters like others to it. Several alike may come in pieces.
+            // `tr` treats newlines like any other character, and a run to squeeze may span chunks, so all
+            // input is buffered.
             if ended {
                 return (tr.text(&held), Some(0));
             }
@@ -197,7 +198,7 @@ impl Filter {
         matches!(self.kind, Kind::Tail(..) | Kind::Count { .. } | Kind::Sort { .. } | Kind::Uniqs)
     }
 
-    /// Takes a line; whether it was the last that is wanted.
+    /// Processes one line. Returns true if the filter needs no more input.
     fn line(&mut self, line: &str, out: &mut String) -> bool {
         self.lines += 1;
         let mut print = |text: &str| {
@@ -236,7 +237,7 @@ impl Filter {
                 return self.lines >= *most;
             }
             Kind::Uniq => {
-                // What came before is remembered by its hash: lines may be long.
+                // Only a hash of the previous line is kept, since lines may be long.
                 let mark =
                     line.bytes().fold(7usize, |mark, b| mark.wrapping_mul(31).wrapping_add(usize::from(b)));
                 if self.hits != mark || self.lines == 1 {
@@ -319,7 +320,7 @@ impl Filter {
     }
 }
 
-/// Options, and the other arguments. Values of `-n 5`, `-d :` and `-f 2` stand with their options.
+/// Separates options from operands. The values of `-n 5`, `-d :` and `-f 2` stay with the options.
 fn split<'a>(name: &str, words: &'a [String]) -> (Vec<&'a String>, Vec<String>) {
     let (mut options, mut rest) = (Vec::new(), Vec::new());
     let mut words = words.iter();
@@ -347,13 +348,14 @@ fn split<'a>(name: &str, words: &'a [String]) -> (Vec<&'a String>, Vec<String>) 
 }
 
 fn pattern(name: &str, text: &str, ignores_case: bool) -> Result<Regex, String> {
-    // In basic expressions, which most people type, `\|` is what `|` is here.
+    // Most patterns are typed as basic regular expressions, where alternation is `\|`.
     let text = text.replace(r"\|", "|");
     let built = regex::RegexBuilder::new(&text).case_insensitive(ignores_case).size_limit(1 << 20).build();
-    built.map_err(|_| format!("{name}: {text}: this is not a regular expression"))
+    built.map_err(|_| format!("{name}: {text}: invalid regular expression"))
 }
 
-/// Whether a filter knows an option, or the value behind one. Long ones only change how a terminal shows it.
+/// True if the filter supports `option`, or if it is an option's value. Long options only affect display and
+/// are ignored.
 fn is_known(name: &str, option: &str) -> bool {
     let letters = match name {
         "grep" | "egrep" => "ivcqFwEePonAasI",
@@ -392,7 +394,7 @@ fn cut(line: &str, delimiter: Option<char>, fields: &[(usize, usize)]) -> String
     let Some(delimiter) = delimiter else {
         return line.chars().zip(1..).filter(|(_, place)| is_wanted(*place)).map(|(c, _)| c).collect();
     };
-    // A line without a delimiter stays whole.
+    // A line without the delimiter is printed unchanged.
     if !line.contains(delimiter) {
         return line.to_owned();
     }
@@ -400,7 +402,7 @@ fn cut(line: &str, delimiter: Option<char>, fields: &[(usize, usize)]) -> String
     parts.collect::<Vec<_>>().join(&delimiter.to_string())
 }
 
-/// `s/FROM/TO/g`, with any character in the place of the slash.
+/// Parses `s/FROM/TO/g`, with any delimiter in place of the slash.
 fn substitution(text: &str) -> Result<Kind, String> {
     let wrong = || format!("sed: {text}: expected s/FROM/TO/ or s/FROM/TO/g");
     let rest = text.strip_prefix('s').ok_or_else(wrong)?;
@@ -412,7 +414,7 @@ fn substitution(text: &str) -> Result<Kind, String> {
     Ok(Kind::Sed { pattern: pattern("sed", &from, flags.contains('i'))?, by, all: flags.contains('g') })
 }
 
-/// The text of files behind each other, or what is wrong with the first that cannot be read.
+/// Concatenates files, or returns the error for the first one that cannot be read.
 pub fn text_of(files: &Files, cwd: &str, paths: &[String]) -> Result<String, String> {
     let mut all = String::new();
     for path in paths {

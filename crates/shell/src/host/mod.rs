@@ -1,4 +1,4 @@
-//! The lab host: its terminals, its files, what runs on it, and the cluster beside it. `back` takes all of it back.
+//! The lab host: terminals, files, running tasks and the cluster. `back` restores a snapshot of all of it.
 //!
 //! This is the state that commands work on. Neither a command nor the scheduler is reachable from here.
 
@@ -12,74 +12,67 @@ use crate::files::{Files, HOME};
 use crate::lang::state::{Io, Pipe, Place, Script, Sink, Source, State, TaskId};
 use task::{Body, Task};
 
-/// Output that was not fetched yet is held up to this size.
+/// Maximum size of the output that is buffered for the next reply, in bytes.
 const SCREEN: usize = 8 << 20;
 /// A terminal.
 #[derive(Clone, Debug, Default)]
 pub struct Tab {
-    /// As the user or its command named it.
+    /// Set by the user, or derived from the command that runs in the tab.
     pub name: String,
-    /// Whether the user did.
+    /// True if the user chose the name.
     pub named: bool,
-    /// What runs in front.
+    /// The foreground job.
     pub front: Option<TaskId>,
-    /// Where its shell is.
     pub place: Place,
-    /// The beginning of a line of which the end is not printed yet.
+    /// Output after the last newline, held back until the line is complete.
     pub partial: String,
 }
 
-/// Something that runs behind what is typed.
+/// A background job.
 #[derive(Clone, Debug)]
 pub struct Job {
-    /// `%1`
+    /// The job number, as in `%1`.
     pub number: u32,
-    /// Its first task.
+    /// The job's root task.
     pub task: TaskId,
-    /// As it was typed.
+    /// The command line as typed.
     pub text: String,
 }
 
-/// The lab host.
 #[derive(Clone)]
 pub struct Host {
-    /// What a cluster is started from.
+    /// Configuration from which the cluster is started.
     pub setup: Setup,
     /// The cluster, once it is up.
     pub lab: Option<Lab>,
-    /// The files.
     pub files: Files,
-    /// The terminals.
     pub tabs: Vec<Tab>,
-    /// The one in which is typed.
+    /// Index of the active terminal.
     pub here: usize,
-    /// Everything that runs.
     pub tasks: SortedMap<TaskId, Task>,
-    /// What runs behind.
     pub jobs: Vec<Job>,
-    /// The pipes between commands.
     pub pipes: SortedMap<u32, Pipe>,
     /// The exit status of the last command.
     pub status: i32,
-    /// What was printed and not fetched.
+    /// Output that has not been returned in a reply yet.
     pub screen: String,
-    /// What was printed last, as far as a sheet may show it again.
+    /// The start of the most recent output, used to recognize sample output in a lab sheet.
     pub shown: String,
-    /// Files for whoever drives the shell: name and text.
+    /// Files for the front end to write: name and contents.
     pub given: Vec<(String, String)>,
-    /// A file of the lab host that somebody wants to edit.
+    /// Path of a file for the front end to open in an editor.
     pub edits: Option<String>,
-    /// The settings file that is being written for a further server.
+    /// The properties file that was last copied or edited; pasted settings are appended to it.
     pub draft: Option<String>,
-    /// Whether the shell was left.
+    /// True once the user has exited the shell.
     pub left: bool,
     numbers: u32,
 }
 
 impl Host {
-    /// A host without a cluster.
+    /// Creates a host whose cluster has not started yet.
     pub fn new(setup: Setup) -> Host {
-        // A shell draws its random numbers from the seed, too.
+        // `$RANDOM` is derived from the seed too.
         let variables = [("RANDOM".to_owned(), setup.seed.to_string())].into();
         let place = Place { cwd: HOME.to_owned(), variables, ..Place::default() };
         Host {
@@ -102,13 +95,13 @@ impl Host {
         }
     }
 
-    /// A number that nothing else has.
+    /// Returns a new ID for a task or pipe.
     pub fn number(&mut self) -> u32 {
         self.numbers += 1;
         self.numbers
     }
 
-    /// The cluster; started first if there is none.
+    /// Returns the cluster, starting it if necessary.
     pub fn lab(&mut self) -> Result<&mut Lab, String> {
         if self.lab.is_none() {
             let lab = Lab::start(&self.setup)?;
@@ -123,14 +116,14 @@ impl Host {
         self.lab.as_mut().ok_or_else(|| "there is no cluster".to_owned())
     }
 
-    /// The present moment; 0 without a cluster.
+    /// Returns the virtual time in nanoseconds, or 0 without a cluster.
     pub fn now(&self) -> u64 {
         self.lab.as_ref().map_or(0, Lab::now)
     }
 
     // --- printing
 
-    /// Prints on a terminal. What comes from another one than the user's has its name before each line.
+    /// Prints on a terminal. Lines from an inactive terminal are prefixed with its name.
     pub fn show(&mut self, tab: usize, text: &str) {
         if self.screen.len() > SCREEN {
             return;
@@ -149,16 +142,17 @@ impl Host {
             there.partial = all.split_off(whole);
         }
         if self.screen.len() > SCREEN {
-            self.screen.push_str("\n  = note: more was printed than fits here; it is left out\n");
+            self.screen.push_str("\n  = note: too much output; the rest is omitted\n");
         }
     }
 
-    /// Says something that no shell would: where this lab and the sheet's differ.
+    /// Prints a note that a real shell would not, such as a difference between this lab and the lab sheet's
+    /// setup.
     pub fn note(&mut self, text: &str) {
         self.show(self.here, &format!("  = note: {text}\n"));
     }
 
-    /// Writes where a task prints; `false` if nobody reads it.
+    /// Writes to a task's output. Returns false if a pipe has no reader or a file cannot be written.
     pub fn write(&mut self, sink: &Sink, text: &str) -> bool {
         match sink {
             _ if text.is_empty() => {}
@@ -180,7 +174,7 @@ impl Host {
 
     // --- tasks
 
-    /// Starts a task; without a job it is the first of a new one.
+    /// Starts a task in `job`, or as the root of a new job.
     pub fn spawn(&mut self, job: Option<TaskId>, body: Body, io: Io, owns_pipes: bool) -> TaskId {
         let id = self.number();
         let task = Task { job: job.unwrap_or(id), io, owns_pipes, body, state: State::Ready };
@@ -188,20 +182,20 @@ impl Host {
         id
     }
 
-    /// Starts a shell of its own for what was typed on a terminal.
+    /// Starts a job for a command line typed on a terminal.
     pub fn start_script(&mut self, script: Script, tab: usize, input: Source) -> TaskId {
         let io = Io { input, out: Sink::Terminal(tab), err: Sink::Terminal(tab) };
         self.spawn(None, Body::Script(Box::new(script)), io, false)
     }
 
-    /// Whether a task has ended, or was ended.
+    /// True if the task has exited or was removed.
     pub fn has_ended(&self, id: TaskId) -> bool {
         self.tasks.get(&id).is_none_or(|task| matches!(task.state, State::Ended(_)))
     }
 
     // --- the cluster
 
-    /// Where the brokers are found from the lab host.
+    /// Returns the broker addresses that are reachable from the lab host.
     pub fn addresses(&self) -> Vec<String> {
         let Some(lab) = &self.lab else { return vec!["localhost:9092".to_owned()] };
         let all = lab.aliases().iter().flat_map(|alias| alias.addresses.clone());
@@ -217,7 +211,7 @@ impl Host {
         ports
     }
 
-    /// Plays a step.
+    /// Executes and records a step, starting the cluster if necessary.
     pub fn deed(&mut self, deed: Deed) -> Result<(), String> {
         self.lab()?.play(deed).map(|_| ())
     }

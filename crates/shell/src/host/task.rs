@@ -1,4 +1,4 @@
-//! What runs on the lab host: shell scripts, filters, Kafka's tools and its servers, with the pipes between them.
+//! Tasks on the lab host (scripts, filters, Kafka tools and servers) and the pipes between them.
 //!
 //! They are data, so that a session can be copied in the middle of a loop. The session's scheduler
 //! lets each go on until it waits.
@@ -9,35 +9,31 @@ use wire::sorted::SortedMap;
 use crate::filter::Filter;
 use crate::lang::state::{Io, Script, State, TaskId};
 
-/// One of them.
 #[derive(Clone)]
 pub struct Task {
-    /// What was typed to start it: its number is that of the first task.
+    /// The job that this task belongs to, identified by its root task.
     pub job: TaskId,
-    /// Where it reads and prints.
     pub io: Io,
-    /// Whether the pipes at its ends are closed when it ends.
+    /// True if the task's pipes are closed when it exits.
     pub owns_pipes: bool,
-    /// What it does.
     pub body: Body,
-    /// What it waits for.
     pub state: State,
 }
 
-/// What a task is.
+/// The kind of a task, with its execution state.
 #[derive(Clone)]
 pub enum Body {
-    /// A part of a script.
+    /// A script or subshell.
     Script(Box<Script>),
-    /// `grep`, `head` and their like.
+    /// A text filter such as `grep` or `head`.
     Filter(Filter),
     /// A `kafka-*` command.
     Tool(Tool),
-    /// Kafka's server, as long as it runs.
+    /// A foreground `kafka-server-start`, which lasts as long as the named node runs.
     Server(String),
-    /// Another task, and until when it may run: `timeout`.
+    /// `timeout`: the supervised task and its deadline.
     Limit(TaskId, u64),
-    /// Nodes that were asked to stop, until when they may take, and whether they start again.
+    /// Nodes that are shutting down, their deadline, and whether they are restarted afterwards.
     Leaving(Vec<String>, u64, bool),
 }
 
@@ -50,14 +46,13 @@ impl From<Script> for Body {
 /// A `kafka-*` command.
 #[derive(Clone)]
 pub struct Tool {
-    /// Its words.
     pub words: Vec<String>,
-    /// The node on whose host it runs.
+    /// The node on whose host the tool runs; `None` for the lab host.
     pub on: Option<String>,
-    /// The files that its words name.
+    /// Contents of the files named in the arguments, by path.
     pub files: SortedMap<String, String>,
-    /// Its process, once it has one.
+    /// `None` until the process has started.
     pub proc: Option<ProcId>,
-    /// Whether it was told that no more input comes.
+    /// True once standard input has been closed.
     pub input_ended: bool,
 }

@@ -1,16 +1,16 @@
-//! Sums of whole numbers, as `$(( … ))`, `(( … ))` and `let` have them.
+//! Integer arithmetic for `$(( … ))`, `(( … ))` and `let`.
 
 use wire::sorted::SortedMap;
 
-/// How deep a sum may stand within another one.
+/// Maximum nesting depth of an expression.
 const DEPTH: u32 = 60;
 
-/// Operators between two values, the loosest first. Of those that begin alike the longer one comes first.
+/// Binary operators by increasing precedence. Within a level, an operator precedes any that is its prefix.
 const BETWEEN: [&[&str]; 7] =
     [&["||"], &["&&"], &["==", "!="], &["<=", ">=", "<", ">"], &["+", "-"], &["*", "/", "%"], &["**"]];
 
-/// The value of a sum such as `i+1`; what it gives to variables is added to `given`. What is no number counts as 0, as
-/// in a shell.
+/// Evaluates an expression such as `i+1` and adds its assignments to `assigned`. As in bash, anything that is
+/// not a number counts as 0.
 pub fn value(text: &str, variable: &dyn Fn(&str) -> String, given: &mut SortedMap<String, String>) -> i64 {
     let chars: Vec<char> = text.chars().filter(|c| !"$\"'".contains(*c)).collect();
     let mut sum = Sum { chars, at: 0, depth: 0, variable, given };
@@ -30,7 +30,8 @@ struct Sum<'a> {
 }
 
 impl Sum<'_> {
-    /// Where the next part begins. Spaces count only inside of one: `a - -1` is not `a--1`.
+    /// Returns the position of the next token. Whitespace matters only within a token: `a - -1` is not
+    /// `a--1`.
     fn next(&self) -> usize {
         self.at + self.chars[self.at..].iter().take_while(|c| c.is_whitespace()).count()
     }
@@ -48,7 +49,7 @@ impl Sum<'_> {
         found
     }
 
-    /// Takes an operator that stands before a variable; `--5` is 5.
+    /// Consumes `operator` only if a variable name follows; `--5` is 5.
     fn is_before_name(&mut self, operator: &str) -> bool {
         let from = self.at;
         let found = self.take(operator)
@@ -125,7 +126,7 @@ impl Sum<'_> {
         word.trim_matches(['{', '}']).to_owned()
     }
 
-    /// A variable that is counted up or down: what it was, and what it is.
+    /// Increments or decrements the next variable. Returns its old and new value.
     fn changed(&mut self, by: i64) -> (i64, i64) {
         let name = self.word();
         let before = self.get(&name);

@@ -1,6 +1,7 @@
 //! Backslash escapes, as in `$'…'`, `echo -e` and `printf`.
 
-/// `\n`, `\t` and their like as the characters that they mean.
+/// Replaces escape sequences such as `
+/// ` and `\t` with the characters they denote.
 pub fn escapes(text: &str) -> String {
     let mut out = String::new();
     let mut letters = text.chars();

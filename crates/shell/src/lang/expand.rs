@@ -1,4 +1,4 @@
-//! From the words of a command to its arguments: variables, output of commands, sums, braces, file names.
+//! Word expansion: variables, command substitution, arithmetic, braces and globs.
 
 use std::cell::Cell;
 use std::collections::VecDeque;
@@ -10,10 +10,10 @@ use super::arithmetic;
 use crate::files::{Files, matches};
 use crate::lang::syntax::{Command, List, Piece, Redirect, Shape, Target, What, Word};
 
-/// How many words a pair of braces may make.
+/// Maximum number of words that one brace range expands to.
 const MOST: i64 = 100_000;
 
-/// The commands whose output stands in a command's words, in the order in which they run.
+/// Returns the command substitutions in a command's words, in execution order.
 pub fn inner_commands(command: &Command) -> Vec<Arc<List>> {
     let mut found = Vec::new();
     let mut look = |word: &Word| inside(word, &mut found);
@@ -44,28 +44,26 @@ fn inside(word: &Word, found: &mut Vec<Arc<List>>) {
     }
 }
 
-/// What words are expanded with.
+/// The context in which words are expanded.
 pub struct Scope<'a> {
-    /// The variables.
     pub variables: &'a SortedMap<String, String>,
-    /// `$1` and those behind it.
+    /// Positional parameters, from `$1`.
     pub arguments: &'a [String],
-    /// What sums in the words give to variables.
+    /// Variables assigned by arithmetic expansions.
     pub given: SortedMap<String, String>,
-    /// What `$RANDOM` was last, if it was asked for.
+    /// State of the `$RANDOM` generator, if it was used.
     pub random: Cell<Option<u64>>,
     /// The exit status of the last command.
     pub status: i32,
-    /// What the inner commands printed, in their order.
+    /// Output of the command substitutions, in order.
     pub outputs: VecDeque<String>,
-    /// For `*` and `?`.
+    /// File system for glob expansion.
     pub files: &'a Files,
-    /// The working directory.
     pub cwd: &'a str,
 }
 
 impl Scope<'_> {
-    /// All arguments that words make.
+    /// Expands words into arguments, with field splitting.
     pub fn arguments(&mut self, words: &[Word]) -> Vec<String> {
         let mut all = Vec::new();
         for word in words {
@@ -77,7 +75,7 @@ impl Scope<'_> {
         all
     }
 
-    /// One text, however many spaces it holds.
+    /// Expands a word into one string, without field splitting.
     pub fn text(&mut self, word: &Word) -> String {
         word.0.iter().map(|part| self.piece(&part.piece)).collect()
     }
@@ -91,7 +89,7 @@ impl Scope<'_> {
         }
     }
 
-    /// The value of a sum.
+    /// Evaluates an arithmetic expression.
     pub fn sum(&mut self, text: &str) -> i64 {
         let mut given = std::mem::take(&mut self.given);
         let value = arithmetic::value(text, &|name| self.variable(name), &mut given);
@@ -109,7 +107,8 @@ impl Scope<'_> {
             Shape::Whole => value,
             Shape::Length => value.chars().count().to_string(),
             Shape::Or(word) => {
-                // Its commands have run already, whether it is needed or not.
+                // Command substitutions in the default have already run, so their output must be consumed
+                // even if it is not used.
                 let other = self.text(word);
                 if value.is_empty() { other } else { value }
             }
@@ -120,7 +119,7 @@ impl Scope<'_> {
         }
     }
 
-    /// All values of an array, or all arguments.
+    /// Returns all elements for `NAME[@]`, or all positional parameters for `@`.
     fn several(&self, name: &str) -> Option<Vec<String>> {
         if matches!(name, "@" | "*") {
             return Some(self.arguments.to_vec());
@@ -162,7 +161,7 @@ impl Scope<'_> {
         let mut field: Option<String> = None;
         let mut pattern = false;
         for part in &word.0 {
-            // `"$@"` and `"${NAME[@]}"` are as many arguments as there are values.
+            // `"$@"` and `"${NAME[@]}"` expand to one argument per value.
             if let Piece::Variable(name, Shape::Whole) = &part.piece
                 && (name == "@" || name.ends_with("[@]"))
                 && let Some(mut values) = self.several(name)
@@ -198,12 +197,12 @@ impl Scope<'_> {
     }
 }
 
-/// The values of an array: each has its place behind the name.
+/// Returns the elements of an array, which are stored as the variables `NAME[0]`, `NAME[1]` and so on.
 pub fn elements(variables: &SortedMap<String, String>, name: &str) -> Vec<String> {
     (0..).map_while(|place: usize| variables.get(&format!("{name}[{place}]")).cloned()).collect()
 }
 
-/// A text without what fits a pattern at one of its ends.
+/// Removes the prefix or suffix of `text` that matches `pattern`.
 fn without<'a>(text: &'a str, pattern: &str, end: bool, longest: bool) -> &'a str {
     let mut cuts: Vec<usize> = text.char_indices().map(|(at, _)| at).chain([text.len()]).collect();
     if end != longest {
@@ -220,7 +219,7 @@ fn without<'a>(text: &'a str, pattern: &str, end: bool, longest: bool) -> &'a st
     }
 }
 
-/// `{1..10}` and `{a,b}`, with what stands before and behind.
+/// Expands `{1..10}` and `{a,b}`, keeping any prefix and suffix.
 fn braces(text: &str) -> Vec<String> {
     let whole = || vec![text.to_owned()];
     let Some((before, rest)) = text.split_once('{') else { return whole() };

@@ -1,4 +1,5 @@
-//! Runs scripts. A script is a stack of places in lists, loops and pipelines, so it can wait anywhere and be copied.
+//! The script interpreter. A script is an explicit stack of frames, so it can be suspended anywhere and
+//! cloned.
 
 use std::cell::Cell;
 use std::collections::VecDeque;
@@ -11,22 +12,23 @@ use super::state::{Frame, Io, Pipe, Script, Sink, Source, State, TaskId};
 use super::syntax::{BOTH, Command, Item, List, Pipeline, Target, What, Word};
 use crate::files::{Files, absolute, matches};
 
-/// So many steps take no time; a script that never waits is slowed down after them.
+/// Number of interpreter steps that run without time passing. A script that never blocks then sleeps for one
+/// loop delay.
 const AT_ONCE: u32 = 20_000;
-/// What a round of a loop takes at least, in nanoseconds.
+/// Minimum duration of a loop iteration, in nanoseconds.
 const ROUND: u64 = 1_000_000;
 
-/// What becomes of a command.
+/// The result of dispatching a command.
 pub enum Outcome<Body> {
-    /// It has ended.
+    /// The command exited with this status.
     Ended(i32),
-    /// It goes on as a task of its own.
+    /// The command continues as a separate task.
     Runs(Body),
-    /// It does nothing for so many nanoseconds.
+    /// The script sleeps for this many nanoseconds.
     Sleeps(u64),
-    /// It waits for others.
+    /// The script waits for these tasks.
     Waits(Vec<TaskId>),
-    /// It is a list of commands, with arguments of its own if it is a function.
+    /// The script runs a list of commands, with new positional parameters if it is a function call.
     Calls(Arc<List>, Option<Vec<String>>),
 }
 
@@ -58,7 +60,7 @@ pub trait Context {
 struct Expanded {
     sets: Vec<(String, String)>,
     words: Vec<String>,
-    /// What sums have given to variables.
+    /// Variables assigned by arithmetic expansions.
     given: SortedMap<String, String>,
     redirects: Vec<(u8, To)>,
 }
@@ -70,7 +72,7 @@ enum To {
     Same(u8),
 }
 
-/// Gives an array its values, each under the name with its place behind it, and the first under the name alone.
+/// Stores an array as the variables `NAME[0]`, `NAME[1]` and so on. `NAME` itself holds the first element.
 fn set_array(variables: &mut SortedMap<String, String>, name: &str, adds: bool, values: Vec<String>) {
     let mut all = if adds { elements(variables, name) } else { Vec::new() };
     let inside = format!("{name}[");
@@ -80,7 +82,7 @@ fn set_array(variables: &mut SortedMap<String, String>, name: &str, adds: bool, 
     variables.extend(all.into_iter().enumerate().map(|(place, value)| (format!("{name}[{place}]"), value)));
 }
 
-/// Whether a script goes on until somebody ends it.
+/// True if the script is in an infinite loop.
 pub fn runs_on(script: &Script) -> bool {
     let always = |test: &List| match test.0.as_slice() {
         [Item { first: Pipeline { negated: false, commands }, rest, .. }] if rest.is_empty() => {
@@ -111,7 +113,7 @@ pub struct Interpreter<'a, C> {
 }
 
 impl<C: Context> Interpreter<'_, C> {
-    /// Lets a script go on until it waits.
+    /// Runs a script until it blocks or exits.
     pub fn run_script(&mut self, job: TaskId, script: &mut Script, io: &Io) -> State {
         for _ in 0..AT_ONCE {
             if self.context.has_exited() {
@@ -124,7 +126,7 @@ impl<C: Context> Interpreter<'_, C> {
         State::Asleep(self.context.now().unwrap_or(0) + ROUND)
     }
 
-    /// One step; what the script waits for, if it does.
+    /// Executes one frame. Returns the task's new state if the script blocks or exits.
     fn step(&mut self, job: TaskId, script: &mut Script, io: &Io) -> Option<State> {
         let Some(frame) = script.frames.pop() else { return Some(State::Ended(script.status)) };
         match frame {
@@ -173,7 +175,7 @@ impl<C: Context> Interpreter<'_, C> {
         }
     }
 
-    /// `read`: a line of what a command before this one prints, or of a file.
+    /// Implements `read`: takes one line from a pipe or file.
     fn read_line(
         &mut self,
         script: &mut Script,
@@ -208,7 +210,7 @@ impl<C: Context> Interpreter<'_, C> {
         None
     }
 
-    /// Loops and branches: a test has ended, or what depended on it.
+    /// Continues a loop or an `if` after its condition or body has finished.
     fn repeat(&mut self, script: &mut Script, frame: Frame) -> Option<State> {
         match frame {
             Frame::Loop { until, test, body, testing: true } => {
@@ -222,7 +224,7 @@ impl<C: Context> Interpreter<'_, C> {
             Frame::Loop { until, test, body, testing: false } => {
                 script.frames.push(Frame::Loop { until, test: test.clone(), body, testing: true });
                 script.frames.push(Frame::List(test, 0));
-                // Without a cluster there is no time yet; `run_script` notices a loop without end.
+                // Without a cluster there is no clock; `run_script` catches infinite loops.
                 return self.context.now().map(|now| State::Asleep(now + ROUND));
             }
             Frame::For(name, mut values, body) => {
@@ -390,7 +392,7 @@ impl<C: Context> Interpreter<'_, C> {
             }
             What::For { values, .. } | What::Array { values, .. } => words = scope.arguments(values),
             What::Sum(text) => words.push(scope.sum(text).to_string()),
-            // The number of the branch whose pattern fits.
+            // The index of the first branch whose pattern matches.
             What::Case { word, arms } => {
                 let text = scope.text(word);
                 let mut fits = |pattern: &Word| matches(scope.text(pattern).as_bytes(), text.as_bytes());
@@ -404,7 +406,7 @@ impl<C: Context> Interpreter<'_, C> {
                 Target::Read(word) => To::Read(scope.text(word)),
                 Target::Write(word) => To::Write(scope.text(word), false),
                 Target::Append(word) => To::Write(scope.text(word), true),
-                // What a command has printed has lost its last line break.
+                // Command substitution has stripped the trailing newline.
                 Target::Here(word) if word.0.iter().all(|part| !part.quoted) => match scope.text(word) {
                     text if text.is_empty() => To::Here(text),
                     text => To::Here(text + "\n"),
@@ -462,7 +464,7 @@ impl<C: Context> Interpreter<'_, C> {
         Ok(io)
     }
 
-    /// A command; `apart` if it reads or prints elsewhere than its script.
+    /// Runs a simple command. `redirected` is true if it does not use the script's own input and output.
     fn simple(
         &mut self,
         job: TaskId,
@@ -518,7 +520,7 @@ impl<C: Context> Interpreter<'_, C> {
     }
 }
 
-/// What a command of several lists goes on with, once its own words are known.
+/// Returns the frame that executes a compound command whose words have been expanded.
 fn entered(script: &mut Script, what: What, words: Vec<String>) -> Frame {
     match what {
         What::Loop { until, first, test, body } => {

@@ -6,67 +6,63 @@ use wire::sorted::SortedMap;
 
 use super::syntax::{Command, Joint, List, Pipeline};
 
-/// A task's number.
 pub type TaskId = u32;
 
-/// What a task waits for.
+/// The scheduling state of a task.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum State {
-    /// Nothing.
+    /// Runnable.
     Ready,
-    /// A moment.
+    /// Sleeping until this virtual time, in nanoseconds.
     Asleep(u64),
-    /// The ends of others.
+    /// Waiting for these tasks to exit.
     Waits(Vec<TaskId>),
-    /// Input, or its process.
+    /// Waiting for input or for its simulated process.
     Runs,
-    /// It has ended with this status.
+    /// Exited with this status.
     Ended(i32),
 }
 
-/// Where a task reads and prints.
+/// The standard streams of a task.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Io {
-    /// Standard input.
     pub input: Source,
-    /// Standard output.
     pub out: Sink,
-    /// Standard error.
     pub err: Sink,
 }
 
 /// Where input comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Source {
-    /// Somebody types it.
+    /// Typed by the user.
     Terminal,
-    /// A pipe; a file is one that is full and closed.
+    /// A pipe. Input from a file is a closed pipe that holds its contents.
     Pipe(u32),
-    /// There is none.
+    /// `/dev/null`
     Nothing,
 }
 
 /// Where output goes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Sink {
-    /// The screen of a terminal.
+    /// The terminal with this index.
     Terminal(usize),
-    /// The next command.
+    /// A pipe to the next command.
     Pipe(u32),
-    /// The end of a file.
+    /// Appended to the file at this path.
     File(String),
-    /// Nowhere.
+    /// `/dev/null`
     Nothing,
 }
 
-/// Text on its way.
+/// A pipe between two tasks.
 #[derive(Clone, Debug, Default)]
 pub struct Pipe {
-    /// What nobody has read yet.
+    /// Text that has not been read yet.
     pub text: String,
-    /// Nobody writes any more.
+    /// True once the writer has exited.
     pub closed: bool,
-    /// Nobody reads any more.
+    /// True once the reader has exited.
     pub unread: bool,
 }
 
@@ -77,45 +73,42 @@ impl Pipe {
     }
 }
 
-/// A shell: what it still has to do, and what it knows.
+/// The execution state of a shell or subshell.
 #[derive(Clone, Default)]
 pub struct Script {
-    /// What it is doing, the innermost last.
+    /// The interpreter's stack, innermost frame last.
     pub frames: Vec<Frame>,
-    /// What it knows.
     pub place: Place,
     /// The exit status of the last command.
     pub status: i32,
-    /// Whether it was typed on a terminal, which `exit` then leaves.
+    /// True if the script was typed on a terminal, so that `exit` leaves that terminal's shell.
     pub typed: bool,
-    /// Whether what it sets counts for the script that waits for it, too: it only reads or prints elsewhere.
+    /// True if the script exists only to redirect input or output, so that changes to its environment apply
+    /// to its parent.
     pub shares: bool,
 }
 
-/// Where a shell is, and its variables.
+/// The environment of a shell: working directory, container, variables and functions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Place {
-    /// The working directory.
     pub cwd: String,
-    /// The node in whose container it is.
+    /// The node in whose container the shell runs; `None` for the lab host.
     pub on: Option<String>,
-    /// The variables.
     pub variables: SortedMap<String, String>,
-    /// The functions, with what they do.
     pub functions: SortedMap<String, Arc<List>>,
-    /// `$1` and those behind it.
+    /// Positional parameters, from `$1`.
     pub arguments: Vec<String>,
-    /// Where one was before each shell that was opened inside this one: `exit` goes back there.
+    /// The container of each enclosing shell, to which `exit` returns.
     pub outside: Vec<Option<String>>,
 }
 
 impl Place {
-    /// Opens a shell inside this one, in a node's container or where one is.
+    /// Opens a nested shell in the given node's container, or on the lab host.
     pub fn enter(&mut self, on: Option<String>) {
         self.outside.push(std::mem::replace(&mut self.on, on));
     }
 
-    /// Leaves the innermost shell, if there is one inside the first.
+    /// Leaves the innermost nested shell. Returns false if there is none.
     pub fn leave(&mut self) -> bool {
         let outside = self.outside.pop();
         let is_inner = outside.is_some();
@@ -124,42 +117,41 @@ impl Place {
     }
 }
 
-/// A place in a script.
+/// A frame of the interpreter's stack.
 #[derive(Clone)]
 pub enum Frame {
-    /// The next command of a list.
+    /// A list and the index of its next command.
     List(Arc<List>, usize),
-    /// What is left of pipelines joined by `&&` and `||`, the next one last.
+    /// The remaining pipelines of an `&&` and `||` chain, in reverse order.
     Chain(Vec<(Joint, Pipeline)>),
-    /// A command, what its inner commands have printed, and the pipe of the one that runs.
+    /// A command, the output of its finished command substitutions, and the pipe of the one that is running.
     Command(Box<Command>, Vec<String>, Option<u32>),
-    /// Commands whose end it waits for.
+    /// Collects the exit status of these tasks.
     Join(Vec<TaskId>),
-    /// What comes out is turned round.
+    /// Negates the exit status.
     Not,
-    /// A function at work: the arguments of its caller, and the variables that get their values back.
+    /// A function call: the caller's positional parameters, and the previous values of local variables.
     Call(Vec<String>, Vec<(String, Option<String>)>),
-    /// `read`: the names of its variables, what stands between their values, and where the line comes from.
+    /// `read`: the variable names, the field separators and the input.
     Read(Vec<String>, String, Source),
-    /// A loop, and whether its test runs.
+    /// A `while`, `until` or arithmetic `for` loop.
     Loop {
-        /// Whether it ends when the test holds.
+        /// True if the loop ends when the condition succeeds.
         until: bool,
-        /// The test.
         test: Arc<List>,
-        /// What is repeated.
         body: Arc<List>,
-        /// Whether it is the test that runs now.
+        /// True while the condition is running, false during the body.
         testing: bool,
     },
-    /// The values that are left, the next one last.
+    /// A `for` loop: the variable, the remaining values in reverse order, and the body.
     For(String, Vec<String>, Arc<List>),
-    /// Tests that are left, the next one last; whether one runs.
+    /// An `if`: the remaining branches in reverse order, the `else` branch, and whether a condition is
+    /// running.
     If(Vec<(Arc<List>, Arc<List>)>, Option<Arc<List>>, bool),
 }
 
 impl Script {
-    /// A shell that has commands to run.
+    /// Creates a script that runs `list`.
     pub fn new(list: List, place: Place, status: i32) -> Script {
         Script { frames: vec![Frame::List(Arc::new(list), 0)], place, status, ..Script::default() }
     }

@@ -1,125 +1,111 @@
-//! What a line of shell consists of: lists of pipelines of commands, and the words of these.
+//! The syntax tree of the shell language: lists, pipelines, commands and words.
 
 use std::sync::Arc;
 
-/// Commands behind each other.
+/// A sequence of commands.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct List(pub Vec<Item>);
 
 /// Pipelines joined by `&&` and `||`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Item {
-    /// The first of them.
     pub first: Pipeline,
-    /// The others, with what stands before each.
+    /// The remaining pipelines, each with the operator before it.
     pub rest: Vec<(Joint, Pipeline)>,
-    /// Whether `&` stands behind it.
+    /// True if followed by `&`.
     pub background: bool,
-    /// As it was typed.
+    /// The source text.
     pub text: String,
 }
 
-/// On what a pipeline depends.
+/// The operator between two pipelines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Joint {
-    /// `&&`: what came before went well.
+    /// `&&`
     And,
-    /// `||`: it did not.
+    /// `||`
     Or,
 }
 
-/// Commands of which each reads what the one before it prints.
+/// Commands joined by `|`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pipeline {
-    /// `!` stands before it.
+    /// True if preceded by `!`.
     pub negated: bool,
-    /// At least one.
+    /// Never empty.
     pub commands: Vec<Command>,
 }
 
-/// A command, and where it reads and prints.
+/// A command and its redirections.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Command {
-    /// What it does.
     pub what: What,
-    /// In their order.
+    /// Applied in order.
     pub redirects: Vec<Redirect>,
 }
 
-/// What a command does.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum What {
-    /// Variables, then a name and its arguments.
+    /// Variable assignments, followed by a command name and arguments.
     Simple {
         /// `NAME=value`
         sets: Vec<(String, Word)>,
-        /// None if only variables are set.
+        /// Empty if the command only assigns variables.
         words: Vec<Word>,
     },
     /// `while`, `until`, and `for (( … ))`.
     Loop {
-        /// Whether it ends when the test holds.
+        /// True if the loop ends when the condition succeeds.
         until: bool,
-        /// The test of the first round, if it is another one.
+        /// The condition of the first iteration, if it differs.
         first: Option<Arc<List>>,
-        /// The test.
         test: Arc<List>,
-        /// What is repeated.
         body: Arc<List>,
     },
     /// `for NAME in …`
     For {
-        /// The variable.
         name: String,
-        /// Its values.
         values: Vec<Word>,
-        /// What is repeated.
         body: Arc<List>,
     },
     /// `if`
     If {
-        /// Tests, and what is done if one holds.
+        /// Pairs of condition and body.
         arms: Vec<(Arc<List>, Arc<List>)>,
         /// `else`
         other: Option<Arc<List>>,
     },
     /// `case WORD in PATTERN) …;; esac`
     Case {
-        /// What is compared.
         word: Word,
-        /// Patterns, and what is done if one fits.
+        /// Pairs of patterns and body.
         arms: Vec<(Vec<Word>, Arc<List>)>,
     },
     /// `NAME() { …; }`
     Function {
-        /// Its name.
         name: String,
-        /// What it does.
         body: Arc<List>,
     },
     /// `NAME=( … )`
     Array {
-        /// The variable.
         name: String,
-        /// Whether it keeps what it has: `+=`.
+        /// True for `+=`.
         adds: bool,
-        /// Its values.
         values: Vec<Word>,
     },
     /// `(( … ))`
     Sum(String),
     /// `{ …; }`
     Group(Arc<List>),
-    /// `( … )`: what it sets and where it goes is forgotten at its end.
+    /// `( … )`: changes to variables and the working directory do not outlive it.
     Apart(Arc<List>),
 }
 
-/// Where a command reads or prints instead.
+/// A redirection of input or output.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Redirect {
     /// 0, 1 or 2; [`BOTH`] for standard output and standard error.
     pub fd: u8,
-    /// Where to.
     pub to: Target,
 }
 
@@ -141,23 +127,21 @@ pub enum Target {
     Same(u8),
 }
 
-/// A word: its parts stand together.
+/// A word, made of adjacent parts.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Word(pub Vec<Part>);
 
-/// A part of a word.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Part {
-    /// Inside quotation marks, where nothing is split.
+    /// True inside quotes, where there is no field splitting.
     pub quoted: bool,
-    /// What stands there.
     pub piece: Piece,
 }
 
-/// What a part of a word is.
+/// The content of a [`Part`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Piece {
-    /// Itself.
+    /// Literal text.
     Text(String),
     /// `$NAME`, and `${NAME…}`
     Variable(String, Shape),
@@ -167,28 +151,27 @@ pub enum Piece {
     Sum(String),
 }
 
-/// What becomes of a variable's value.
+/// The form of a parameter expansion.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Shape {
-    /// Nothing.
+    /// `$NAME` or `${NAME}`
     Whole,
-    /// `${NAME:-…}`: something else if it is empty.
+    /// `${NAME:-…}`: a default for an empty value.
     Or(Word),
-    /// `${#NAME}`: how long it is, or how many values an array has.
+    /// `${#NAME}`: the length of the value, or the number of elements of an array.
     Length,
-    /// `${NAME#…}`, `${NAME%…}`: without what fits a pattern at its beginning or end.
+    /// `${NAME#…}`, `${NAME%…}`: removes a prefix or suffix that matches a pattern.
     Without {
-        /// Whether at its end.
+        /// True for a suffix (`%`).
         end: bool,
-        /// Whether as much as possible: `##` and `%%`.
+        /// True for the longest match (`##` and `%%`).
         longest: bool,
-        /// The pattern.
         pattern: Word,
     },
 }
 
 impl Word {
-    /// The word if it is plain text without any quotation mark.
+    /// Returns the text if the word is one unquoted literal.
     pub fn plain(&self) -> Option<&str> {
         match self.0.as_slice() {
             [Part { quoted: false, piece: Piece::Text(text) }] => Some(text),

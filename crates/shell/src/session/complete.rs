@@ -1,9 +1,9 @@
-//! What a word that was begun may become.
+//! Tab completion.
 
 use crate::files::absolute;
 use crate::host::Host;
 
-/// Commands that people look for, besides Kafka's tools.
+/// Commands offered in addition to Kafka's tools.
 const COMMANDS: [&str; 25] = [
     "back", "cat", "cd", "cp", "docker", "echo", "exit", "fg", "for", "grep", "help", "history", "jobs",
     "kill", "ls", "pace", "rate", "save", "sleep", "status", "tab", "wait", "watch", "while", "why",
@@ -13,7 +13,7 @@ const VERBS: [&str; 12] =
     ["compose", "down", "exec", "kill", "logs", "pause", "ps", "restart", "start", "stop", "unpause", "up"];
 
 impl Host {
-    /// The words that begin as the last one of a line does.
+    /// Returns the completions for the last word of `line`.
     pub(super) fn completions(&self, line: &str) -> Vec<String> {
         let command = line.rsplit(['|', ';', '&']).next().unwrap_or_default().trim_start();
         let mut words: Vec<&str> = command.split_whitespace().collect();

@@ -1,73 +1,71 @@
-//! What was typed, with its numbers, and the host as it was before: the way back.
+//! Command history, and the snapshots of the host that `back` restores.
 
 use std::fmt::Write;
 
 use crate::host::Host;
 
-/// So many commands can be taken back.
+/// Maximum number of commands that can be undone.
 const MOST: usize = 60;
-/// So many moments in the middle of waits are kept, so that going back there does not repeat a long wait.
+/// Maximum number of snapshots within waits. They keep `back` from having to repeat a long wait.
 const WAYS: usize = 24;
-/// They are so far apart, in nanoseconds.
+/// Interval between snapshots within a wait, in nanoseconds.
 pub const STOP: u64 = 15_000_000_000;
-/// So much of a command is shown.
+/// Maximum number of characters of a command that `history` shows.
 const SHOWN: usize = 200;
 
-/// The host as it was before a command.
+/// The state of the host before a command or a stretch of time.
 #[derive(Clone)]
 pub struct Moment {
-    /// The number of the command.
+    /// The command's number in the history.
     pub number: u32,
-    /// As it was typed.
+    /// The command line as typed.
     pub line: String,
-    /// The host.
     pub host: Box<Host>,
-    /// What came then.
     pub then: Then,
 }
 
-/// What came after a moment.
+/// The activity that followed a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Then {
-    /// A command that did something.
+    /// A command that changed something.
     Command,
-    /// A command that did nothing but let time pass.
+    /// A command that only advanced time.
     Wait,
-    /// The rest of a wait.
+    /// The remainder of a wait.
     Rest,
-    /// Time that passed while nobody typed.
+    /// Time that passed at the prompt because of `pace`.
     Pace,
 }
 
-/// A command that was typed.
+/// An entry of the command history.
 #[derive(Clone, Debug)]
 struct Typed {
     at: f64,
     line: String,
 }
 
-/// All that was typed, and what can be taken back of it.
+/// The typed commands, and snapshots for undoing the most recent ones.
 #[derive(Clone, Default)]
 pub struct Past {
-    /// The first has the number 1.
+    /// Commands are numbered from 1.
     typed: Vec<Typed>,
     moments: Vec<Moment>,
-    /// The last command that is too long ago.
+    /// Number of the last command whose snapshot was discarded.
     lost: u32,
 }
 
 impl Past {
-    /// One more command, at so many seconds.
+    /// Appends a command that was typed at `at` virtual seconds.
     pub fn type_line(&mut self, line: &str, at: f64) {
         self.typed.push(Typed { at, line: line.trim().to_owned() });
     }
 
-    /// The number of the last command.
+    /// Returns the number of the last command.
     fn number(&self) -> u32 {
         self.typed.len() as u32
     }
 
-    /// Keeps the host as it was before the last command, or before time passed after it.
+    /// Stores a snapshot of the host from before the last command, or from before time advanced after it.
     pub fn keep(&mut self, mut host: Host, then: Then) {
         host.screen.clear();
         let is_way = |moment: &Moment| moment.then == Then::Rest;
@@ -75,7 +73,7 @@ impl Past {
             self.lost = self.moments.remove(0).number;
         }
         if self.moments.iter().filter(|moment| is_way(moment)).count() == WAYS {
-            // The longer ago, the farther apart.
+            // Drop every other one, so that older snapshots are further apart.
             let mut number = 0;
             self.moments.retain(|moment| {
                 number += u32::from(is_way(moment));
@@ -86,7 +84,8 @@ impl Past {
         self.moments.push(Moment { number: self.number(), line, host: Box::new(host), then });
     }
 
-    /// What to keep of a moment at which time passes and nobody types: nothing, if the last stop is near.
+    /// Returns the kind of snapshot to take when time passes at the prompt, or `None` if the last snapshot is
+    /// recent enough.
     pub fn stop(&self, now: u64) -> Option<Then> {
         match self.moments.last() {
             Some(moment) if matches!(moment.then, Then::Pace | Then::Rest) => {
@@ -96,7 +95,7 @@ impl Past {
         }
     }
 
-    /// The moment before the last command; from here on there was neither.
+    /// Removes the last command and returns the snapshot from before it.
     pub fn last(&mut self) -> Option<Moment> {
         while self.moments.last().is_some_and(|moment| matches!(moment.then, Then::Pace | Then::Rest)) {
             self.moments.pop();
@@ -106,7 +105,8 @@ impl Past {
         Some(moment)
     }
 
-    /// The moment before a command with this number; nothing, if nothing has changed since.
+    /// Removes the commands from `number` on and returns the snapshot from before them, or `None` if they
+    /// changed nothing.
     pub fn before(&mut self, number: u32) -> Result<Option<Moment>, String> {
         if number == 0 || number > self.number() {
             return Err(format!("there is no command {number}: `history` lists them"));
@@ -114,27 +114,27 @@ impl Past {
         if number <= self.lost {
             let first = self.lost + 1;
             return Err(format!(
-                "command {number} is too long ago; the first that you can go back to is {first}"
+                "command {number} is too old; the earliest command you can go back to is {first}"
             ));
         }
         let at = self.moments.iter().position(|moment| moment.number >= number);
-        let moment = at.map(|at| self.moments.drain(at..).next().expect("it is there"));
+        let moment = at.map(|at| self.moments.drain(at..).next().expect("`position` returned a valid index"));
         self.typed.truncate(number as usize - 1);
         Ok(moment)
     }
 
-    /// The last moment that was not later than this, in nanoseconds.
+    /// Rewinds to the last snapshot taken at or before `time`, in nanoseconds, and returns it.
     pub fn at(&mut self, time: u64) -> Option<Moment> {
         let was = |moment: &Moment| moment.host.lab.is_some() && moment.host.now() <= time;
         let at = self.moments.iter().rposition(was)?;
         let moment = self.moments.drain(at..).next()?;
-        // Whoever goes back into the middle of a wait has typed it.
+        // A wait stays in the history when going back into the middle of it.
         let typed = if moment.then == Then::Command { moment.number - 1 } else { moment.number };
         self.typed.truncate(typed as usize);
         Some(moment)
     }
 
-    /// What the shell's own `history` prints.
+    /// Renders the output of the `history` command.
     pub fn history(&self) -> String {
         let mut text = String::new();
         for (number, Typed { at, line }) in (1..).zip(&self.typed) {

@@ -1,4 +1,4 @@
-//! A session: lines in, what a terminal shows out, and the way back.
+//! The session: takes input lines, returns terminal output, and keeps the snapshots for `back`.
 
 mod complete;
 mod history;
@@ -27,19 +27,19 @@ use scheduler::TYPING;
 /// The title of a saved session.
 const TITLE: &str = "A session on the lab host";
 
-/// So much of what was printed is compared with the sample output of a sheet, in bytes.
+/// Number of bytes of recent output that are compared with a lab sheet's sample output.
 const SHOWN: usize = 16 << 10;
 
-/// What a line led to.
+/// The effects of a line of input.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Reply {
-    /// What a terminal shows.
+    /// Text to show on the terminal.
     pub text: String,
-    /// Files to write: name and text.
+    /// Files to write: name and contents.
     pub files: Vec<(String, String)>,
-    /// A file of the lab host to edit, with its text; [`Shell::edited`] takes it back.
+    /// Path and contents of a lab host file to edit. Pass the result to [`Shell::edited`].
     pub edit: Option<(String, String)>,
-    /// Whether the shell was left.
+    /// True if the shell has exited.
     pub left: bool,
 }
 
@@ -48,43 +48,43 @@ pub struct Reply {
 pub struct Shell {
     host: Host,
     past: Past,
-    /// How many virtual seconds pass in a second in which somebody types.
+    /// Virtual seconds that pass per real second at the prompt.
     pace: Option<f64>,
-    /// Virtual nanoseconds that have not passed yet.
+    /// Virtual nanoseconds that have accrued at the prompt but have not been simulated yet.
     owed: u64,
-    /// The beginning of a command of which the rest is still to come.
+    /// The lines of an incomplete command.
     begun: String,
-    /// The text of a file that somebody pastes.
+    /// Set while the contents of a file are being pasted.
     file: Option<FileText>,
-    /// Whether it was said that lines are left out.
+    /// True once the note about skipped lines has been shown.
     skipped: bool,
-    /// How often it was said what happens to a command that runs on.
+    /// Number of hints about terminals and long-running commands so far.
     explained: u32,
-    /// What is known of the sheet that the lines come from.
     sheet: Sheet,
 }
 
-/// How a sheet is written, as far as its lines have shown it.
+/// The conventions of a lab sheet, as inferred from its lines so far.
 #[derive(Clone, Debug, Default)]
 struct Sheet {
-    /// All lines come from one, also those that come one by one.
+    /// True if all input comes from a lab sheet, even lines that arrive one at a time.
     always: bool,
-    /// This line comes from one: nobody has typed it.
+    /// True if the current line comes from a lab sheet and was not typed.
     pasted: bool,
-    /// Its commands have prompts, so what has none may be their output.
+    /// True if commands have prompts, so that a line without one may be sample output.
     prompts: bool,
-    /// What stands before the command that was begun, if anything does.
+    /// The prompt before the current command, if it has one.
     prompt: Option<String>,
-    /// This line stands below sample output, such as the header of a table.
+    /// True if the current line follows sample output, such as a table header.
     below_output: bool,
-    /// Its messages have a `>` before them.
+    /// True if producer messages are prefixed with `>`.
     marked: bool,
-    /// The line before this one was empty.
+    /// True if the previous line was blank.
     after_blank: bool,
 }
 
 impl Shell {
-    /// A shell whose cluster starts when it is needed: three brokers and a controller, or those of a scenario file.
+    /// Creates a shell whose cluster starts on demand: the cluster of `scenario`, or three brokers and a
+    /// controller.
     pub fn new(scenario: Option<Value>, seed: u64) -> Shell {
         let document = scenario.unwrap_or_else(|| {
             json!({
@@ -113,14 +113,14 @@ impl Shell {
         }
     }
 
-    /// The same for lines that come from a sheet one by one, and not from somebody who types: what looks like sample
-    /// output is left out.
+    /// Treats all input as a lab sheet, even lines that arrive one at a time: anything that looks like sample
+    /// output is skipped.
     pub fn with_sheet(mut self) -> Shell {
         self.sheet.always = true;
         self
     }
 
-    /// The same with the names and the files that its cluster comes from: they lie on the lab host.
+    /// Sets the imported node names, and copies the files that the cluster was imported from to the lab host.
     pub fn with_files(mut self, aliases: Vec<Alias>, files: &[(String, String)]) -> Shell {
         self.host.setup.aliases = aliases;
         for (name, text) in files {
@@ -133,7 +133,7 @@ impl Shell {
         self
     }
 
-    /// What stands before the line that is typed: the time, and what does not run.
+    /// Returns the prompt, which shows the virtual time and any nodes that are not running.
     pub fn prompt(&self) -> String {
         let tab = &self.host.tabs[self.host.here];
         if !self.begun.is_empty() || tab.front.is_some_and(|job| self.host.listener(job).is_some()) {
@@ -156,12 +156,12 @@ impl Shell {
         (self.host.status & 0xff) as u8
     }
 
-    /// What the last word of a line may become.
+    /// Returns the completions for the last word of `line`.
     pub fn completions(&self, line: &str) -> Vec<String> {
         self.host.completions(line)
     }
 
-    /// Takes a line, or several that were pasted at once.
+    /// Processes a line, or several that were pasted at once.
     pub fn line(&mut self, text: &str) -> Reply {
         if !self.sheet.always {
             self.sheet = Sheet { pasted: text.trim_end().contains('\n'), ..Sheet::default() };
@@ -177,7 +177,7 @@ impl Shell {
         self.reply()
     }
 
-    /// ^C: what was begun is forgotten, or what runs in front ends.
+    /// Handles ^C: discards an incomplete command or ends the foreground job.
     pub fn interrupt(&mut self) -> Reply {
         self.file = None;
         if !std::mem::take(&mut self.begun).is_empty() {
@@ -192,7 +192,8 @@ impl Shell {
         self.reply()
     }
 
-    /// ^D: the end of what is typed into a command, of a container's shell, or of the session.
+    /// Handles ^D: closes the input of the foreground command, leaves a container's shell, or ends the
+    /// session.
     pub fn end_of_input(&mut self) -> Reply {
         if !std::mem::take(&mut self.begun).is_empty() {
             self.host.show(self.host.here, "bash: syntax error: unexpected end of file\n");
@@ -213,7 +214,7 @@ impl Shell {
         self.reply()
     }
 
-    /// The end of a script: what was typed into commands arrives, and what still runs is left alone.
+    /// Ends a script: delivers pending input to the commands that read it, and leaves other jobs running.
     pub fn finish(&mut self) -> Reply {
         let unfinished = !self.begun.is_empty();
         if unfinished {
@@ -230,7 +231,7 @@ impl Shell {
         self.reply()
     }
 
-    /// A file that was edited.
+    /// Stores the new contents of a file that was opened through [`Reply::edit`].
     pub fn edited(&mut self, path: &str, text: &str) {
         self.keep(&format!("edit {path}"));
         if let Err(why) = self.host.files.write(path, text, false) {
@@ -257,7 +258,7 @@ impl Shell {
         }
     }
 
-    // --- one line
+    // --- processing one line
 
     fn one(&mut self, line: &str) {
         if self.begun.is_empty() && (self.is_no_command(line) || self.typed(line)) {
@@ -285,7 +286,7 @@ impl Shell {
         }
     }
 
-    /// A line without its prompt, in the words of this shell.
+    /// Strips the prompt from a line and translates it to this shell's syntax.
     fn command(&mut self, line: &str) -> String {
         let line = line.trim_end_matches('\r');
         let text = if self.begun.is_empty() {
@@ -298,7 +299,7 @@ impl Shell {
         } else {
             line
         };
-        // The lines of a command of Windows end in other characters.
+        // Windows commands use different line continuation characters.
         let prompt = self.sheet.prompt.as_deref().unwrap_or_default();
         let first = self.begun.lines().next().unwrap_or(text);
         match windows::is_one(first, prompt) {
@@ -307,8 +308,8 @@ impl Shell {
         }
     }
 
-    /// Whether a line of a sheet is what its author's command has printed: no command is called so, and the sheet has
-    /// prompts before its commands, or the same text was printed here as well.
+    /// True if a line of a lab sheet is sample output: it does not start with a known command, and the sheet
+    /// marks commands with prompts, the line follows other output, or the same text was just printed here.
     fn is_sample(&mut self, line: &str, words: &[&str]) -> bool {
         let Some(first) = words.first().filter(|_| self.sheet.pasted && self.sheet.prompt.is_none()) else {
             return false;
@@ -330,18 +331,19 @@ impl Shell {
 
     fn skip(&mut self) {
         if !std::mem::replace(&mut self.skipped, true) {
-            self.host.note("this is text of the sheet and no command; such lines are left out");
+            self.host.note("this line is text of the lab sheet, not a command; such lines are skipped");
         }
     }
 
-    /// Whether a line that somebody pastes behind messages is none of them, but what the sheet says next.
+    /// True if a pasted line after producer messages is the lab sheet's text and not another message.
     fn is_behind_messages(&self, line: &str) -> bool {
         let is_text = paste::is_prose(line, commands::is_utility) || paste::is_output(line);
         let is_set_off = self.sheet.marked || self.sheet.after_blank;
         self.sheet.pasted && is_set_off && is_text && !line.trim_start().starts_with('>')
     }
 
-    /// What stands in a sheet between commands: the text of files, sample output, settings.
+    /// Consumes the text between the commands of a lab sheet: file contents, sample output, settings and
+    /// prose. Returns false for any other line.
     fn is_no_command(&mut self, line: &str) -> bool {
         if let Some(file) = self.file {
             let (inside, more) = file.takes(line);
@@ -359,7 +361,7 @@ impl Shell {
         }
         if let Some(file) = FileText::begins(line) {
             self.file = Some(file);
-            self.host.note("this is the text of a file; the lab's cluster needs none: docker compose up -d");
+            self.host.note("skipping the contents of a file, which this lab does not need; start the cluster with docker compose up -d");
             return true;
         }
         if paste::is_setting(line) {
@@ -377,7 +379,7 @@ impl Shell {
         is_prose
     }
 
-    /// The settings that follow belong to this file, if it is there.
+    /// Directs the following settings to `file`, if it exists.
     fn turn_to(&mut self, file: &str) {
         let cwd = &self.host.tabs[self.host.here].place.cwd;
         let name = file.rsplit('/').next().unwrap_or(file);
@@ -387,11 +389,11 @@ impl Shell {
         }
     }
 
-    /// A setting goes to the file that was copied or edited last.
+    /// Appends a setting to the file that was last copied or edited.
     fn write_setting(&mut self, line: &str) {
         let Some(path) = self.host.draft.clone() else {
             return self.host.note(
-                "this is a setting: copy a file first (cp config/server.properties config/server-1.properties)",
+                "this is a setting, but there is no file to add it to; copy one first (cp config/server.properties config/server-1.properties)",
             );
         };
         self.keep(line);
@@ -406,7 +408,8 @@ impl Shell {
         self.host.tabs[self.host.here].front.is_some_and(|job| self.host.listener(job).is_some())
     }
 
-    /// Gives a line to the command that waits for it in front, if it is for that.
+    /// Sends a line to the foreground command if it is input for that command. Returns true if the line was
+    /// consumed.
     fn typed(&mut self, line: &str) -> bool {
         let Some(job) = self.host.tabs[self.host.here].front else { return false };
         let Some(listener) = self.host.listener(job) else { return false };
@@ -450,7 +453,7 @@ impl Shell {
         self.host.settle();
     }
 
-    /// Commands that are about the session itself.
+    /// Runs a command that controls the session itself. Returns false for any other command.
     fn own(&mut self, words: &[&str]) -> bool {
         match words {
             [first, ..] if paste::key(first) == Some('C') => self.interrupt_quietly(),
@@ -461,7 +464,7 @@ impl Shell {
                 self.back_to(number.parse().unwrap_or(0));
             }
             ["back", ..] => {
-                self.host.note("back takes the last command back, `back 10s` ten seconds, `back to 3` all from command 3 on");
+                self.host.note("`back` undoes the last command, `back 10s` the last ten seconds, `back to 3` everything from command 3 on");
             }
             ["history", ..] => self.host.show(self.host.here, &self.past.history()),
             ["wait" | "sleep", time] if span(time).is_some() => self.wait(span(time).unwrap_or(0), words),
@@ -475,14 +478,14 @@ impl Shell {
             }
             ["tab", name] => self.tab(name),
             ["save", name] => self.save(name),
-            ["save"] => self.host.note("save expects the name of a file: save my-lab.json"),
+            ["save"] => self.host.note("save expects a file name: save my-lab.json"),
             ["fg", rest @ ..] => self.foreground(rest.first().copied()),
             _ => return false,
         }
         true
     }
 
-    /// The same as the keys, for whoever collects the reply.
+    /// Like [`Shell::interrupt`], but leaves the output for the caller's reply.
     fn interrupt_quietly(&mut self) {
         let reply = self.interrupt();
         self.host.screen.insert_str(0, &reply.text);
@@ -493,7 +496,7 @@ impl Shell {
         self.host.screen.insert_str(0, &reply.text);
     }
 
-    /// Runs commands in the terminal that is in front, or in another one if something runs on in this one.
+    /// Runs commands in the active terminal, or in another one if the active terminal is busy.
     fn run(&mut self, list: List, text: &str) {
         let before = self.host.clone();
         self.sheet.marked = false;
@@ -520,19 +523,19 @@ impl Shell {
         }
         let runs_on = self.host.tabs[here].front.is_some() && !self.listens();
         if runs_on {
-            self.explain("it runs on; ^C ends it, and whatever you type next opens another terminal");
+            self.explain("the command keeps running; ^C ends it, and your next command opens another terminal");
         }
         self.remember(before);
     }
 
-    /// Whether the simulator has failed. Then everything is as it was before.
+    /// If the simulator has failed, restores `before` and returns true.
     fn is_broken(&mut self, before: &Host) -> bool {
         let broken = self.host.lab.as_ref().is_some_and(|lab| lab.is_gone());
         if broken {
             let text = std::mem::take(&mut self.host.screen);
             self.host = before.clone();
             self.host.screen.clear();
-            let note = "this is a bug of Highwater; everything is as it was before";
+            let note = "this is a bug in Highwater; the command has been undone";
             self.host.show(self.host.here, &format!("{text}  = note: {note}\n"));
         }
         broken
@@ -542,13 +545,13 @@ impl Shell {
         self.past.type_line(line, self.host.lab.as_ref().map_or(0.0, |lab| lab.seconds()));
     }
 
-    /// Keeps the host as it is now, under the line that changes it.
+    /// Adds `line` to the history, with a snapshot of the host from before it takes effect.
     fn keep(&mut self, line: &str) {
         self.type_line(line);
         self.past.keep(self.host.clone(), Then::Command);
     }
 
-    /// Keeps the host as it was, if a command has changed anything.
+    /// Stores `before` as a snapshot if the last command changed anything.
     fn remember(&mut self, before: Host) {
         let steps = |host: &Host| host.lab.as_ref().map(|lab| lab.steps());
         let places =
@@ -569,7 +572,7 @@ impl Shell {
 
     // --- terminals
 
-    /// A terminal is called after what runs in it, unless the user has named it.
+    /// Names a terminal after the job that runs in it, unless the user has named it.
     fn name_terminal(&mut self, at: usize, job: TaskId) {
         let tasks = self.host.tasks.values().filter(|task| task.job == job);
         let mut what = tasks.filter_map(|task| match &task.body {
@@ -588,12 +591,12 @@ impl Shell {
         }
     }
 
-    /// What runs in front goes on where it is, and the user sits down at another terminal like it.
+    /// Leaves the foreground job running and switches to another terminal with the same environment.
     fn another_terminal(&mut self) {
         let here = self.host.here;
         let name = self.host.tabs[here].name.clone();
         let place = self.host.tabs[here].place.clone();
-        // An idle terminal is taken before another one is opened.
+        // Reuse an idle terminal if there is one.
         let idle = self.host.tabs.iter().position(|tab| tab.front.is_none() && !tab.named);
         self.host.here = idle.unwrap_or(self.host.tabs.len());
         if idle.is_none() {
@@ -601,10 +604,10 @@ impl Shell {
             self.host.tabs.push(Tab { name: name.to_string(), ..Tab::default() });
         }
         self.host.tabs[self.host.here].place = place;
-        self.explain(&format!("another terminal; `tab {name}` goes back to the one before"));
+        self.explain(&format!("switched to another terminal; `tab {name}` returns to the previous one"));
     }
 
-    /// Says something about terminals. After a few times everybody knows, and `tab` lists them.
+    /// Prints a hint about terminals, but only the first three times.
     fn explain(&mut self, text: &str) {
         self.explained += 1;
         if self.explained <= 3 {
@@ -640,7 +643,7 @@ impl Shell {
         self.sweep();
     }
 
-    /// Clears away what has ended.
+    /// Removes finished jobs and reports those that ran in the background.
     fn sweep(&mut self) {
         self.host.collect();
         self.host.settle();
@@ -671,7 +674,7 @@ impl Shell {
         }
     }
 
-    // --- the way out
+    // --- saving
 
     fn save(&mut self, name: &str) {
         let Some(lab) = &self.host.lab else {

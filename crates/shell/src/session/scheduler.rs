@@ -10,28 +10,28 @@ use crate::host::{Host, Job};
 use crate::lang::script::{self, Context, Interpreter};
 use crate::lang::state::{Io, Pipe, Script, Sink, Source, State, TaskId};
 
-/// After so much text, somebody who watches has seen enough.
+/// The prompt returns once a command that runs forever has printed this many bytes.
 const ENOUGH: usize = 16 << 10;
 
-/// A command that ends by itself may take so long.
+/// Maximum time to wait for a command that exits by itself, in nanoseconds.
 const PATIENCE: u64 = 600_000_000_000;
 
-/// One that runs on is watched for so long at most…
+/// Maximum time to follow a command that runs forever, in nanoseconds.
 const WATCHED: u64 = 10_000_000_000;
 
-/// …and no longer once it has been silent for this time.
+/// The prompt returns earlier if such a command has printed something and then been quiet for this long.
 const SILENT: u64 = 500_000_000;
 
-/// What is typed into a command needs about this long: a line, and the thought behind it.
+/// Simulated time that it takes to think of a line and type it into a command, in nanoseconds.
 pub const TYPING: u64 = 1_200_000_000;
 
-/// Whether a tool says this before it has anything to say: while it looks for a broker, or of its options.
+/// True for lines that precede a tool's real output: connection warnings, notes and deprecation notices.
 fn is_warning(line: &str) -> bool {
     line.contains("] WARN [") || line.starts_with("  = note") || line.contains(" is deprecated and will be ")
 }
 
 impl Host {
-    /// Lets every task go on until it waits for something.
+    /// Runs all tasks until each is blocked.
     pub(super) fn settle(&mut self) {
         loop {
             let ids: Vec<TaskId> = self.tasks.keys().copied().collect();
@@ -59,7 +59,7 @@ impl Host {
         }
     }
 
-    /// Whether there is something for a task that runs by itself.
+    /// True if a running task has new input or its process has exited.
     fn has_news(&self, task: &Task) -> bool {
         let input = match task.io.input {
             Source::Pipe(pipe) => self.pipes.get(&pipe),
@@ -72,7 +72,7 @@ impl Host {
                 let ended = tool.proc.is_none_or(|proc| lab.is_none_or(|lab| lab.has_ended(proc)));
                 ended || (!tool.input_ended && input)
             }
-            // A script runs while it waits for a line.
+            // A script is in this state while `read` waits for a line.
             Body::Filter(_) | Body::Script(_) => {
                 input.is_some_and(|pipe| !pipe.text.is_empty() || pipe.closed)
             }
@@ -91,7 +91,7 @@ impl Host {
             Body::Script(script) => Interpreter { context: self }.run_script(task.job, script, &task.io),
             Body::Filter(filter) => filters::run_filter(self, filter, &task.io),
             Body::Tool(tool) => {
-                // Whoever puts a command behind wants to go on typing.
+                // A background job must not block the prompt.
                 let behind = self.jobs.iter().any(|job| job.task == task.job);
                 tool::run_tool(self, tool, &task.io, behind)
             }
@@ -122,7 +122,7 @@ impl Host {
         }
     }
 
-    /// `timeout`: ends a command that takes too long.
+    /// Implements `timeout`: interrupts the job `other` at the deadline.
     fn run_limit(&mut self, other: TaskId, until: u64) -> State {
         let now = self.now();
         if let Some(State::Ended(status)) = self.tasks.get(&other).map(|task| task.state.clone()) {
@@ -138,7 +138,8 @@ impl Host {
 
     // --- time
 
-    /// Lets time pass until a job has ended. One that runs on is left once it has said what it has to say.
+    /// Advances time until `job` exits or waits for input. A job that runs forever is left running once its
+    /// output pauses.
     pub(super) fn attend(&mut self, job: TaskId) {
         let (mut began, mut spoke, mut heard) = (None, None, self.screen.len());
         let enough = heard + ENOUGH;
@@ -174,7 +175,7 @@ impl Host {
         }
     }
 
-    /// Lets so much time pass, with everything that runs.
+    /// Advances time by `span` nanoseconds while running all tasks.
     pub(super) fn pass(&mut self, span: u64) {
         self.settle();
         if let Err(why) = self.lab() {
@@ -190,7 +191,7 @@ impl Host {
         self.collect();
     }
 
-    /// Time passes until something on this host has to go on.
+    /// Advances time until a task on this host may be runnable, by at most `max` nanoseconds.
     fn live(&mut self, most: u64) -> Result<(), String> {
         let now = self.now();
         let mut until = now + most;
@@ -219,7 +220,7 @@ impl Host {
         self.status = 1;
     }
 
-    /// Fetches what Kafka's tools have printed.
+    /// Forwards new output of the running Kafka tools to their sinks.
     pub(super) fn collect(&mut self) {
         let tools = self.tasks.iter().filter_map(|(id, task)| match &task.body {
             Body::Tool(tool) if task.state == State::Runs => Some((*id, tool.proc?, task.io.clone())),
@@ -230,7 +231,7 @@ impl Host {
             let (out, err) = lab.printed(proc);
             self.write(&io.err, &err);
             if !self.write(&io.out, &out) {
-                // As SIGPIPE does.
+                // Emulates SIGPIPE.
                 tool::end_process(self, proc);
                 if let Some(task) = self.tasks.get_mut(&id) {
                     task.state = State::Ended(141);
@@ -239,7 +240,7 @@ impl Host {
         }
     }
 
-    /// Whether something in a job goes on until somebody ends it.
+    /// True if a task of the job keeps running until it is interrupted.
     pub(super) fn runs_on(&self, job: TaskId) -> bool {
         self.tasks.values().filter(|task| task.job == job).any(|task| match &task.body {
             Body::Server(_) => true,
@@ -250,7 +251,7 @@ impl Host {
         })
     }
 
-    /// The task of a job that reads what is typed.
+    /// Returns the task of `job` that is reading from the terminal.
     pub(super) fn listener(&self, job: TaskId) -> Option<TaskId> {
         let listens = |task: &Task| {
             let reads = match &task.body {

@@ -1,20 +1,20 @@
-//! Time in a session: waits, the pace of a clock while somebody types, and the way back.
+//! Time control in a session: `wait`, `pace` and `back`.
 
 use super::history::{Moment, STOP, Then};
 use super::{Reply, Shell};
 
-/// Time that passes while somebody types passes in steps of this, in nanoseconds.
+/// Granularity at which time advances at the prompt, in nanoseconds.
 const TICK: u64 = 10_000_000;
-/// The fastest pace.
 const FASTEST: f64 = 1_000.0;
 
 impl Shell {
-    /// How many virtual seconds pass in a second in which somebody types, if any do.
+    /// Returns the virtual seconds that pass per real second at the prompt, or `None` if time is stopped
+    /// there.
     pub fn pace(&self) -> Option<f64> {
         self.pace
     }
 
-    /// Somebody has typed, or thought, for so many nanoseconds: time passes at the pace of the session.
+    /// Advances virtual time at the session's pace for `real` nanoseconds spent at the prompt.
     pub fn tick(&mut self, real: u64) -> Reply {
         let Some(pace) = self.pace.filter(|_| self.host.lab.is_some() && !self.host.left) else {
             return Reply::default();
@@ -32,9 +32,9 @@ impl Shell {
         self.reply()
     }
 
-    /// Lets time pass that somebody has typed.
+    /// Runs `wait DURATION`.
     pub(super) fn wait(&mut self, span: u64, words: &[&str]) {
-        // A cluster that starts only now has no time before this one.
+        // Start the cluster before taking the snapshot: there is no earlier time to go back to.
         if let Err(why) = self.host.lab().map(|_| ()) {
             return self.host.note(&why);
         }
@@ -68,18 +68,18 @@ impl Shell {
         let Some(by) = by else {
             return match self.past.last() {
                 Some(moment) => self.return_to(moment),
-                None => self.host.note("there is nothing to take back"),
+                None => self.host.note("there is nothing to undo"),
             };
         };
         let target = self.host.now().saturating_sub(by);
         let Some(moment) = self.past.at(target) else {
             return self
                 .host
-                .note("the session does not reach back so far; `back` takes single commands back");
+                .note("the history does not reach back that far; `back` undoes one command at a time");
         };
         let (then, line) = (moment.then, moment.line.clone());
         self.host = *moment.host;
-        // In the middle of a command there is no prompt; in the middle of a wait there might have been one.
+        // A command cannot be resumed in the middle, but a wait can end at any time.
         if then != Then::Command && self.host.now() < target {
             self.past.keep(self.host.clone(), then);
             self.host.pass(target - self.host.now());
@@ -87,7 +87,7 @@ impl Shell {
         self.tell_where(&line);
     }
 
-    /// Takes back everything from the command with this number on.
+    /// Undoes all commands from `number` on.
     pub(super) fn back_to(&mut self, number: u32) {
         match self.past.before(number) {
             Ok(Some(moment)) => self.return_to(moment),
@@ -106,7 +106,7 @@ impl Shell {
         self.host.note(&format!("back at {now:.1}s, before: {before}"));
     }
 
-    /// `pace 1x`, `pace off`; alone it says how it is.
+    /// Runs `pace 1x` or `pace off`. Without arguments, prints the current pace.
     pub(super) fn set_pace(&mut self, words: &[&str]) {
         let speed = |word: &str| word.trim_end_matches(['x', 'X']).parse::<f64>().ok();
         match words {
@@ -120,7 +120,7 @@ impl Shell {
         self.owed = 0;
         match self.pace {
             Some(pace) => self.host.note(&format!(
-                "while you type, time passes at {pace}x; in a script nobody types, and it stands still"
+                "while you type, time passes at {pace}x; this has no effect in a script"
             )),
             None => self.host.note("time passes only while commands run, and with `wait 10s`"),
         }

@@ -1,8 +1,9 @@
-//! What stands around the commands of a lab sheet: prompts, sample output, marks of word processors, texts of files.
+//! Recognizes the text around the commands of a pasted lab sheet: prompts, sample output, typographic
+//! characters and file contents.
 
 use crate::words::{kafka_tool, plain_name, span};
 
-/// A line without the prompt that stands before it, and whether there was one.
+/// Strips a leading prompt. Also returns whether there was one.
 pub fn without_prompt(line: &str) -> (&str, bool) {
     let text = line.trim_start();
     for prompt in ["$ ", "% ", "> ", "❯ ", "λ "] {
@@ -10,7 +11,7 @@ pub fn without_prompt(line: &str) -> (&str, bool) {
             return (rest, true);
         }
     }
-    // `$docker ps`: the space was forgotten.
+    // `$docker ps`, without a space after the prompt.
     if let Some(rest) = text.strip_prefix('$') {
         let first = rest.split_whitespace().next().unwrap_or_default();
         if kafka_tool(first).is_some() || ["docker", "docker-compose"].contains(&first) {
@@ -45,13 +46,13 @@ pub fn without_prompt(line: &str) -> (&str, bool) {
     }
 }
 
-/// A further line of a command that has a prompt: it may have one of its own.
+/// Strips the secondary prompt (`>` or `>>`) from a continuation line.
 pub fn continued(line: &str) -> &str {
     let rest = line.strip_prefix(">>").or_else(|| line.strip_prefix('>')).unwrap_or(line);
     if rest.is_empty() || rest.starts_with(' ') { rest } else { line }
 }
 
-/// The settings file that a heading such as `config/server-1.properties:` names.
+/// Returns the properties file that a heading such as `config/server-1.properties:` names.
 pub fn heading(line: &str) -> Option<&str> {
     let text = line.trim().trim_matches(['#', '*', ' ']);
     let is_heading = text.ends_with(':') || !text.contains(char::is_whitespace);
@@ -62,10 +63,10 @@ pub fn heading(line: &str) -> Option<&str> {
     files.next().is_none().then_some(first)
 }
 
-/// A command as it was before a word processor or a web page changed its characters.
+/// Undoes the character substitutions of word processors and web pages.
 pub fn tidy(line: &str) -> String {
     let line = line.trim_end_matches('\r');
-    // `^` at the end of a line is what `\` is in other shells.
+    // `^` is the line continuation of Windows' `cmd`.
     let line = line.strip_suffix(" ^").map_or(line.to_owned(), |rest| format!("{rest} \\"));
     let line = line.replace(['\u{a0}', '\u{202f}'], " ").replace(['“', '”', '„'], "\"");
     let words = line.split(' ').map(|word| {
@@ -79,12 +80,12 @@ pub fn tidy(line: &str) -> String {
         }
     });
     let line = words.collect::<Vec<_>>().join(" ");
-    // Spaces behind the last backslash cannot be seen, and would end the command.
+    // Invisible spaces after a final backslash would end the command.
     let end = line.trim_end();
     if end.ends_with('\\') && !end.ends_with("\\\\") { end.to_owned() } else { line }
 }
 
-/// Whether a line is what a command has printed, pasted with it.
+/// True if the line looks like command output that was pasted along with the command.
 pub fn is_output(line: &str) -> bool {
     let text = line.trim();
     let starts = [
@@ -102,7 +103,7 @@ pub fn is_output(line: &str) -> bool {
     let id = text.split_whitespace().next().unwrap_or_default();
     starts.iter().any(|start| text.starts_with(start))
         || (text.starts_with("[20") && text.contains("] "))
-        // `[1] 4711`, and `7564 ttys002 …`: no command is called by a number.
+        // `[1] 4711` and `7564 ttys002 …`: no command name is a number.
         || (text.starts_with('[') && text[1..].starts_with(|c: char| c.is_ascii_digit()) && text.contains(']'))
         || (id.bytes().all(|b| b.is_ascii_digit()) && id.len() < text.len())
         || (id.len() == 12
@@ -111,7 +112,7 @@ pub fn is_output(line: &str) -> bool {
         || (!text.is_empty() && text.chars().all(|c| "(.…)".contains(c)))
 }
 
-/// Whether a line is what a sheet says between its commands: a heading, an item of a list, a sentence, an address.
+/// True if the line is prose between commands: a heading, a list item, a sentence or a URL.
 /// `is_utility` recognises the names of commands such as `cat`.
 pub fn is_prose(line: &str, is_utility: fn(&str) -> bool) -> bool {
     let text = line.trim();
@@ -125,7 +126,7 @@ pub fn is_prose(line: &str, is_utility: fn(&str) -> bool) -> bool {
     let is_mark = is_mark || is_rule || is_tag;
     let is_address = ["http://", "https://"].iter().any(|start| first.starts_with(start));
     let letters = |word: &str| word.chars().all(|c| c.is_alphabetic() || ",.:;!?'’()/".contains(c));
-    // A word processor begins a command with a capital letter, too.
+    // Word processors also capitalize the first letter of a command.
     let name = first.to_lowercase();
     let is_command = name == "docker"
         || (rest.iter().any(|word| word.starts_with("--") || *word == "|") && is_utility(&name));
@@ -135,14 +136,14 @@ pub fn is_prose(line: &str, is_utility: fn(&str) -> bool) -> bool {
     is_number || is_mark || is_address || is_sentence || is_drawn
 }
 
-/// Whether a line is a setting, as a properties file has it.
+/// True if the line is a `key=value` setting of a properties file.
 pub fn is_setting(line: &str) -> bool {
     let Some((key, _)) = line.trim().split_once('=') else { return false };
     let letters = key.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '.');
     letters && (key.contains('.') || key == "listeners") && !key.starts_with('.')
 }
 
-/// The text of a file that somebody pastes as if it were commands.
+/// A kind of file whose contents are pasted into the shell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FileText {
     /// Pkl, from which compose files are generated.
@@ -152,7 +153,7 @@ pub enum FileText {
 }
 
 impl FileText {
-    /// Whether a file begins with this line.
+    /// Returns the kind of file that starts with this line, if any.
     pub fn begins(line: &str) -> Option<FileText> {
         match line.trim_end() {
             line if line.starts_with("amends \"") => Some(FileText::Pkl),
@@ -161,7 +162,7 @@ impl FileText {
         }
     }
 
-    /// Whether this line belongs to it, and whether more may.
+    /// Returns whether the line belongs to the file, and whether more lines may follow.
     pub fn takes(self, line: &str) -> (bool, bool) {
         let line = line.trim_end();
         match self {
@@ -177,18 +178,19 @@ impl FileText {
     }
 }
 
-/// What a line is to a command that reads what is typed.
+/// Classification of a line while a command is reading from the terminal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Typed {
-    /// Input for it.
+    /// Input for that command.
     Input(String),
-    /// A command for another terminal.
+    /// A new command, which runs in another terminal.
     Command,
-    /// Neither.
+    /// A blank line or a comment.
     Nothing,
 }
 
-/// A line while a console producer waits for messages. A sheet goes on with its next command without a word.
+/// Classifies a line while a console producer is reading messages. Lab sheets continue with the next command
+/// without ending the producer.
 pub fn typed(line: &str) -> Typed {
     let line = line.trim_end_matches('\r');
     if let Some(message) = line.trim_start().strip_prefix('>') {
@@ -219,7 +221,7 @@ fn is_command(line: &str) -> bool {
             && (1..=3).contains(&rest.len()))
 }
 
-/// Whether a line stands for the keys ^C or ^D, perhaps with a remark behind them.
+/// Returns `C` or `D` if the line spells out ^C or ^D, optionally followed by a remark.
 pub fn key(line: &str) -> Option<char> {
     match line.split_whitespace().next()? {
         "^C" | "^c" | "Ctrl-C" | "CTRL-C" | "Ctrl+C" | "CTRL+C" => Some('C'),
@@ -228,7 +230,7 @@ pub fn key(line: &str) -> Option<char> {
     }
 }
 
-/// Words that only this shell knows.
+/// True for the session commands that are specific to this shell.
 pub fn is_own(words: &[&str]) -> bool {
     match words {
         ["status" | "why" | "back" | "tab" | "fg" | "jobs"] => true,

@@ -1,50 +1,50 @@
-//! What lab sheets ask for and this lab does not have, with what to do instead.
+//! Hints and substitutes for commands in lab sheets that this lab does not support.
 
 use crate::words::kafka_tool;
 
-/// Kafka's tools that are gone or that this lab does not need, and what takes their place.
+/// Kafka tools that were removed or that the lab does not include: name, hint and exit status.
 const TOOLS: [(&str, &str, i32); 18] = [
     (
         "zookeeper-server-start",
-        "Kafka 4 has no ZooKeeper: its controllers (KRaft) do that work, and they run already",
+        "Kafka 4 has no ZooKeeper: the KRaft controllers replace it and are already running",
         0,
     ),
     ("zookeeper-server-stop", "Kafka 4 has no ZooKeeper; there is nothing to stop", 0),
     (
         "zookeeper-shell",
-        "Kafka 4 has no ZooKeeper: kafka-metadata-quorum and `status` show what stood there",
+        "Kafka 4 has no ZooKeeper: use kafka-metadata-quorum or `status` to inspect the metadata",
         1,
     ),
     (
         "kafka-preferred-replica-election",
-        "now: kafka-leader-election --election-type preferred --all-topic-partitions --bootstrap-server localhost:9092",
+        "replaced by: kafka-leader-election --election-type preferred --all-topic-partitions --bootstrap-server localhost:9092",
         1,
     ),
     (
         "kafka-consumer-offset-checker",
-        "now: kafka-consumer-groups --bootstrap-server localhost:9092 --describe --group GROUP",
+        "replaced by: kafka-consumer-groups --bootstrap-server localhost:9092 --describe --group GROUP",
         1,
     ),
     (
         "kafka-simple-consumer-shell",
-        "now: kafka-console-consumer --bootstrap-server localhost:9092 --partition 0 --offset earliest --topic TOPIC",
+        "replaced by: kafka-console-consumer --bootstrap-server localhost:9092 --partition 0 --offset earliest --topic TOPIC",
         1,
     ),
     (
         "kafka-replay-log-producer",
-        "now: kafka-console-consumer … --from-beginning | kafka-console-producer …",
+        "replaced by: kafka-console-consumer … --from-beginning | kafka-console-producer …",
         1,
     ),
     (
         "kafka-run-class",
-        "the tools have names of their own now: kafka-get-offsets, kafka-dump-log, kafka-consumer-groups and so on",
+        "run the tool by its own name: kafka-get-offsets, kafka-dump-log, kafka-consumer-groups and so on",
         1,
     ),
     ("kafka-mirror-maker", "this lab has one cluster: there is nothing to mirror it to", 1),
     ("connect-mirror-maker", "this lab has one cluster: there is nothing to mirror it to", 1),
     ("connect-standalone", "Kafka Connect is not part of this lab", 1),
     ("connect-distributed", "Kafka Connect is not part of this lab", 1),
-    ("kafka-acls", "this lab has no authorizer: every client may do everything", 1),
+    ("kafka-acls", "this lab has no authorizer: all clients have full access", 1),
     (
         "kafka-streams-application-reset",
         "this lab runs no Streams applications; kafka-consumer-groups --reset-offsets resets a group",
@@ -56,7 +56,7 @@ const TOOLS: [(&str, &str, i32); 18] = [
     ("ksql", "ksqlDB is not part of this lab", 1),
 ];
 
-/// Other programs: what somebody wants with them, and whether the sheet can go on.
+/// Other programs: names, hint and exit status. Status 0 lets the rest of a lab sheet continue.
 const PROGRAMS: [(&[&str], &str, i32); 12] = [
     (
         &[
@@ -93,11 +93,11 @@ const PROGRAMS: [(&[&str], &str, i32); 12] = [
             "source",
             ".",
         ],
-        "nothing has to be installed or set up here: Kafka's tools are ready",
+        "nothing needs to be installed or set up: Kafka's tools are ready",
         0,
     ),
-    (&["pkl"], "the cluster is ready without a generated file: docker compose up -d", 0),
-    (&["git"], "there is no repository here; the cluster is ready: docker compose up -d", 0),
+    (&["pkl"], "no generated file is needed; start the cluster with docker compose up -d", 0),
+    (&["git"], "no repository is needed; start the cluster with docker compose up -d", 0),
     (
         &[
             "java",
@@ -116,15 +116,15 @@ const PROGRAMS: [(&[&str], &str, i32); 12] = [
             "sbt",
             "scala",
         ],
-        "programs do not run in this lab; kafka-console-producer, kafka-console-consumer and kafka-producer-perf-test stand for them",
+        "programs do not run in this lab; use kafka-console-producer, kafka-console-consumer or kafka-producer-perf-test instead",
         1,
     ),
     (
         &["az", "aws", "gcloud", "ssh", "scp", "vagrant", "terraform", "multipass"],
-        "you are on the lab host already: no cloud and no other machine is needed",
+        "you are already on the lab host: no cloud or other machine is needed",
         0,
     ),
-    (&["kubectl", "minikube", "helm", "kind"], "here the nodes are containers: docker ps lists them", 1),
+    (&["kubectl", "minikube", "helm", "kind"], "the nodes of this lab are containers; list them with docker ps", 1),
     (
         &["curl", "http", "open", "xdg-open", "start", "firefox"],
         "there are no web pages in this lab: `status` shows topics, leaders, replicas and groups",
@@ -132,34 +132,34 @@ const PROGRAMS: [(&[&str], &str, i32); 12] = [
     ),
     (
         &["ping", "nc", "telnet", "nslookup", "netstat", "lsof", "ss", "ifconfig", "ip"],
-        "kafka-broker-api-versions --bootstrap-server localhost:9092 shows who can be reached",
+        "kafka-broker-api-versions --bootstrap-server localhost:9092 shows which brokers are reachable",
         1,
     ),
     (
         &["jq", "perl", "paste", "bc", "column"],
-        "this shell has grep, awk, sed, cut, tr, sort, uniq, head, tail, wc and tee",
+        "not available; this shell has grep, awk, sed, cut, tr, sort, uniq, head, tail, wc and tee",
         1,
     ),
     (
         &["iptables", "tc", "pumba", "blockade", "toxiproxy-cli"],
-        "the steps `cut` and `link` of a scenario change the network; `docker pause` stops a node from answering",
+        "use the scenario steps `cut` and `link` for network faults, or `docker pause` to freeze a node",
         1,
     ),
     (
         &["du", "df", "find", "tree", "stat", "free", "top", "htop", "uptime", "uname", "lsb_release"],
-        "kafka-log-dirs --describe shows what is on the disks, `status` what runs",
+        "use kafka-log-dirs --describe for disk usage and `status` for the running nodes",
         0,
     ),
     (&["tmux", "screen", "gnome-terminal", "xterm"], "`tab NAME` opens another terminal", 0),
 ];
 
-/// Programs that edit files.
+/// Text editors, which all open the shell's own editor.
 pub const EDITORS: [&str; 14] = [
     "gedit", "nano", "vi", "vim", "nvim", "emacs", "code", "subl", "notepad", "mousepad", "kate", "pico",
     "edit", "atom",
 ];
 
-/// What to do instead of a command, and the exit status that lets a sheet go on or not.
+/// Returns the hint and exit status for an unsupported command.
 pub fn instead(name: &str) -> Option<(&'static str, i32)> {
     let tool = TOOLS.iter().find(|(known, ..)| *known == name).map(|(_, text, status)| (*text, *status));
     let program =
@@ -167,7 +167,8 @@ pub fn instead(name: &str) -> Option<(&'static str, i32)> {
     tool.or(program)
 }
 
-/// What to do instead of asking a program that stands beside Kafka, by the port at which it listens.
+/// Returns a hint for an HTTP request to Schema Registry or Kafka Connect, which are recognized by port or
+/// host name.
 pub fn at_address(name: &str, words: &[String]) -> Option<&'static str> {
     let asks = |ports: &[&str]| words.iter().any(|word| ports.iter().any(|port| word.contains(port)));
     match name {
@@ -175,13 +176,13 @@ pub fn at_address(name: &str, words: &[String]) -> Option<&'static str> {
             Some("there is no schema registry in this lab: messages are plain text")
         }
         "curl" | "http" if asks(&[":8083", "connect:"]) => Some(
-            "Kafka Connect is not part of this lab: kafka-console-producer stands for a source, kafka-console-consumer for a sink",
+            "Kafka Connect is not part of this lab: use kafka-console-producer as a source and kafka-console-consumer as a sink",
         ),
         _ => None,
     }
 }
 
-/// Classes of Kafka's tools, as `kafka-run-class` starts them, and their names.
+/// Main classes that lab sheets pass to `kafka-run-class`, and the corresponding tools.
 const CLASSES: [(&str, &str); 8] = [
     ("GetOffsetShell", "kafka-get-offsets"),
     ("ConsoleConsumer", "kafka-console-consumer"),
@@ -193,7 +194,7 @@ const CLASSES: [(&str, &str); 8] = [
     ("ReassignPartitionsCommand", "kafka-reassign-partitions"),
 ];
 
-/// A command as it is called today, if a sheet calls it by its class.
+/// Rewrites `kafka-run-class CLASS` and the Schema Registry console tools to the equivalent Kafka tool.
 pub fn of_today(words: &mut Vec<String>) {
     // Without a schema registry, messages are plain text.
     let name = crate::words::plain_name(&words[0]);
@@ -212,9 +213,9 @@ pub fn of_today(words: &mut Vec<String>) {
     }
 }
 
-/// Options that Kafka 4 has under other names: they are taken for those, and it is said.
+/// Rewrites or drops options that Kafka 4 or this lab does not have. Returns a note for each change.
 pub fn renamed(words: &mut Vec<String>) -> Vec<String> {
-    // For other tools, this is a list of ids.
+    // For other tools, `--broker-list` is a list of broker IDs.
     const WITH_ADDRESSES: [&str; 4] =
         ["kafka-console-producer", "kafka-console-consumer", "kafka-get-offsets", "kafka-consumer-perf-test"];
     let tool = words[0].clone();
@@ -230,18 +231,18 @@ pub fn renamed(words: &mut Vec<String>) -> Vec<String> {
         match option.as_str() {
             "--broker-list" if WITH_ADDRESSES.contains(&tool.as_str()) && !has_server => {
                 words[at] = words[at].replacen("--broker-list", "--bootstrap-server", 1);
-                notes.push("--broker-list is now --bootstrap-server, and taken for it".to_owned());
+                notes.push("--broker-list was renamed; using --bootstrap-server instead".to_owned());
             }
             "--zookeeper" if has_server => {
                 words.drain(at..(at + width).min(words.len()));
-                notes.push("Kafka 4 has no ZooKeeper: --zookeeper is left out".to_owned());
+                notes.push("Kafka 4 has no ZooKeeper: ignoring --zookeeper".to_owned());
                 continue;
             }
             "--zookeeper" => {
                 let address = ["--bootstrap-server".to_owned(), "localhost:9092".to_owned()];
                 words.splice(at..(at + width).min(words.len()), address);
                 notes.push(
-                    "Kafka 4 has no ZooKeeper: --zookeeper … is taken for --bootstrap-server localhost:9092"
+                    "Kafka 4 has no ZooKeeper: using --bootstrap-server localhost:9092 instead of --zookeeper"
                         .to_owned(),
                 );
             }
@@ -255,7 +256,7 @@ pub fn renamed(words: &mut Vec<String>) -> Vec<String> {
             }
             "--new-consumer" => {
                 words.remove(at);
-                notes.push("--new-consumer is left out: there is no other one any more".to_owned());
+                notes.push("ignoring --new-consumer: the old consumer no longer exists".to_owned());
                 continue;
             }
             _ => {}
@@ -265,20 +266,20 @@ pub fn renamed(words: &mut Vec<String>) -> Vec<String> {
     notes
 }
 
-/// Whether an option is for a schema registry.
+/// True if the option at the start of `words` configures a schema registry.
 fn is_of_registry(words: &[String]) -> bool {
     let known = ["schema.registry.", "value.schema", "key.schema", "basic.auth.", "auto.register"];
     let value = words[0].split_once('=').map(|(_, value)| value).or(words.get(1).map(String::as_str));
     value.is_some_and(|value| known.iter().any(|known| value.starts_with(known)))
 }
 
-/// What helps with options that Kafka's tools do not know any more, or that were mistyped.
+/// Returns a hint for an obsolete, mistyped or missing option of a Kafka tool.
 pub fn of_options(words: &[String]) -> Option<String> {
     let is =
         |option: &str| words.iter().any(|word| word == option || word.starts_with(&format!("{option}=")));
     if words.iter().any(|word| word.ends_with("MessageFormatter") && word.contains("ffset")) {
         return Some(
-            "kafka-consumer-groups --describe --group GROUP shows what groups have committed".to_owned(),
+            "kafka-consumer-groups --describe --group GROUP shows the committed offsets of a group".to_owned(),
         );
     }
     let joined = |word: &&String| ["--topic-", "--group-"].iter().any(|option| word.starts_with(option));
@@ -289,10 +290,10 @@ pub fn of_options(words: &[String]) -> Option<String> {
     let needs =
         !matches!(words[0].as_str(), "kafka-dump-log" | "kafka-producer-perf-test" | "kafka-e2e-latency");
     let has = is("--bootstrap-server") || is("--bootstrap-controller") || is("--help") || is("--version");
-    (needs && !has).then(|| format!("say which cluster: {} --bootstrap-server localhost:9092 …", words[0]))
+    (needs && !has).then(|| format!("specify the cluster: {} --bootstrap-server localhost:9092 …", words[0]))
 }
 
-/// The nearest command to one that does not exist.
+/// Suggests the command most similar to an unknown name.
 pub fn nearest(name: &str) -> Option<String> {
     let tools = sim::scenario::tools().into_iter();
     let own = ["docker", "status", "wait", "back", "why", "save", "tab", "grep", "sleep", "echo"];

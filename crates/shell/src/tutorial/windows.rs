@@ -1,6 +1,6 @@
-//! Lines of a sheet that was written for `cmd` or PowerShell.
+//! Translates lab sheets written for `cmd` or PowerShell.
 
-/// Commands of Windows, and what they are called here.
+/// Windows commands and their equivalents in this shell.
 const COMMANDS: [(&str, &str); 18] = [
     ("cls", "clear"),
     ("copy", "cp"),
@@ -22,7 +22,7 @@ const COMMANDS: [(&str, &str); 18] = [
     ("type", "cat"),
 ];
 
-/// Whether a line is one of Windows: by its prompt, or because it starts a `.bat` or has Windows' folders.
+/// True if the line is a Windows command, judging by its prompt, a `.bat` file or backslashes in paths.
 pub fn is_one(line: &str, prompt: &str) -> bool {
     let prompt = prompt.trim_start();
     let first = line.split_whitespace().next().unwrap_or_default();
@@ -36,7 +36,7 @@ pub fn is_one(line: &str, prompt: &str) -> bool {
             && COMMANDS.iter().any(|(name, _)| *name == word))
 }
 
-/// The same line for this shell. Whether it goes on in the next line stays as it is.
+/// Translates a line to this shell's syntax, preserving a line continuation.
 pub fn of_today(line: &str) -> String {
     let end = line.trim_end();
     let (line, goes_on) = match end.strip_suffix(['\\', '^', '`']) {
@@ -49,7 +49,7 @@ pub fn of_today(line: &str) -> String {
             None => format!("echo ${}", variable.trim()),
         };
     }
-    // A quotation mark inside a text keeps its backslash.
+    // Escaped quotes keep their backslash.
     let marked = line.replace("\\\"", "\u{0}").replace('\\', "/").replace('\u{0}', "\\\"");
     let parts: Vec<String> = marked.split('|').map(command).collect();
     parts.join("|") + goes_on

@@ -1,6 +1,7 @@
 //! Generates the messages and records of `wire` from its schema tables.
 //!
-//! `cargo run -p highwater-wire-gen` writes them into `crates/wire/src`, where they are committed; a test compares.
+//! `cargo run -p highwater-wire-gen` writes them into `crates/wire/src`, where they are committed. A test
+//! checks that they are up to date.
 
 mod files;
 mod names;
@@ -69,7 +70,7 @@ const FAMILIES: &[Family] = &[
 ];
 
 fn wire() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("crates/wire/gen lies in wire").to_owned()
+    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the generator is inside crates/wire").to_owned()
 }
 
 fn generate() -> Files {
@@ -104,16 +105,16 @@ fn write(files: &Files, root: &Path) {
     }
     for (name, text) in files {
         let path = root.join(name);
-        fs::create_dir_all(path.parent().expect("a directory")).expect("a directory");
-        fs::write(&path, text).expect("a file");
+        fs::create_dir_all(path.parent().expect("a file path has a parent")).expect("cannot create the output directory");
+        fs::write(&path, text).expect("cannot write a generated file");
     }
     let status = Command::new("rustfmt")
         .args(["--edition", "2024", "--config-path"])
-        .arg(wire().parent().expect("wire lies in the workspace").join("rustfmt.toml"))
+        .arg(wire().parent().expect("crates/wire has a parent directory").join("rustfmt.toml"))
         .args(files.keys().map(|name| root.join(name)))
         .status()
-        .expect("rustfmt runs");
-    assert!(status.success(), "rustfmt refuses what was generated");
+        .expect("cannot run rustfmt");
+    assert!(status.success(), "rustfmt rejected the generated code");
 }
 
 fn main() {
@@ -126,20 +127,20 @@ fn main() {
 mod tests {
     use super::*;
 
-    /// What is committed is what the tables say.
+    /// The committed files match what the generator produces from the tables.
     #[test]
     fn generated_files_are_current() {
-        let root = wire().parent().expect("wire lies in the workspace").join("target/wire-gen");
+        let root = wire().parent().expect("crates/wire has a parent directory").join("target/wire-gen");
         let files = generate();
         write(&files, &root);
         let stale: Vec<&String> = files
             .keys()
             .filter(|name| {
-                let new = fs::read_to_string(root.join(name)).expect("just written");
+                let new = fs::read_to_string(root.join(name)).expect("the file was generated above");
                 fs::read_to_string(wire().join("src").join(name)).ok() != Some(new)
             })
             .collect();
-        fs::remove_dir_all(&root).expect("just written");
+        fs::remove_dir_all(&root).expect("the directory was generated above");
         assert!(stale.is_empty(), "run `cargo run -p highwater-wire-gen`; stale: {stale:?}");
     }
 }

@@ -1,8 +1,8 @@
-//! Kafka's names as Rust's.
+//! Converts Kafka's names into Rust identifiers.
 
-/// `MaxWaitMs` as `max_wait_ms`; a keyword gets an underscore after it.
+/// Converts `MaxWaitMs` to `max_wait_ms`. A keyword gets a trailing underscore.
 pub fn snake(name: &str) -> String {
-    // One word, whatever its capitals say.
+    // "KRaft" is one word despite its two capitals.
     let name = name.replace("KRaft", "Kraft");
     let chars: Vec<char> = name.chars().collect();
     let mut out = String::new();

@@ -1,21 +1,21 @@
-//! The schema tables, parsed. The notation is explained at the head of each table.
+//! Parser for the schema tables. Their notation is explained at the top of each table.
 
 use std::collections::BTreeSet;
 
-/// Versions from the first to the last, both included.
+/// An inclusive range of versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Versions {
     pub from: i16,
     pub to: i16,
 }
 
-/// Stands for "and later".
+/// Upper bound of an open range: "and later".
 pub const OPEN: i16 = i16::MAX;
 
 impl Versions {
     pub const ALL: Versions = Versions { from: 0, to: OPEN };
 
-    /// `3`, `3+` or `3-7`.
+    /// Parses `3`, `3+` or `3-7`.
     fn parse(text: &str) -> Versions {
         let number = |t: &str| t.parse::<i16>().unwrap_or_else(|_| panic!("not a version: {text}"));
         if let Some(from) = text.strip_suffix('+') {
@@ -36,7 +36,7 @@ impl Versions {
         self.from <= other.from && self.to >= other.to
     }
 
-    /// How a reader says it.
+    /// Formats the range in the tables' notation.
     pub fn text(self) -> String {
         match self {
             Versions { from, to: OPEN } => format!("{from}+"),
@@ -89,7 +89,7 @@ impl Ty {
         }
     }
 
-    /// The structure that it is made of, if it is made of one.
+    /// Returns the name of the struct that this type is or contains, if any.
     pub fn structure(&self) -> Option<&str> {
         match self {
             Ty::Struct(name) => Some(name),
@@ -111,12 +111,12 @@ impl Ty {
 pub struct Field {
     pub name: String,
     pub ty: Ty,
-    /// Within those of the structure.
+    /// A subset of the enclosing struct's versions.
     pub versions: Versions,
-    /// Within `versions`.
+    /// A subset of `versions`.
     pub nullable: Option<Versions>,
     pub tag: Option<u32>,
-    /// As the table has it; `null` is a value of its own.
+    /// The default as written in the table; may be `null`.
     pub default: Option<String>,
     pub ignorable: bool,
 }
@@ -124,7 +124,7 @@ pub struct Field {
 #[derive(Clone, Debug)]
 pub struct Struct {
     pub name: String,
-    /// The versions of the message in which it occurs.
+    /// The message versions in which the struct occurs.
     pub versions: Versions,
     pub fields: Vec<Field>,
 }
@@ -136,14 +136,14 @@ pub struct Message {
     pub versions: Versions,
     /// `OPEN` if no version is flexible.
     pub flexible_from: i16,
-    /// The first is the message itself; each structure comes after one that uses it.
+    /// The first is the message itself; every other struct follows one that uses it.
     pub structs: Vec<Struct>,
 }
 
 /// Parses a table of messages.
 pub fn parse(table: &str) -> Vec<Message> {
     let mut messages: Vec<Message> = Vec::new();
-    // The structures that are open at the current line, with the indentation of their fields.
+    // Stack of the open structs, each with the indentation of its fields.
     let mut open: Vec<(usize, usize)> = Vec::new();
     let mut last_struct: Option<String> = None;
     for line in table.lines() {
@@ -156,12 +156,12 @@ pub fn parse(table: &str) -> Vec<Message> {
             last_struct = None;
             continue;
         }
-        let message = messages.last_mut().expect("a field before the first message");
+        let message = messages.last_mut().expect("a field must follow a message header");
         let indent = line.len() - line.trim_start().len();
         while open.last().is_some_and(|(of, _)| *of > indent) {
             open.pop();
         }
-        if open.last().expect("indentation").0 < indent {
+        if open.last().expect("a field is indented by at least two spaces").0 < indent {
             let name = last_struct.take().unwrap_or_else(|| panic!("nothing to indent under: {line}"));
             assert!(message.structs.iter().all(|s| s.name != name), "{name} is described twice");
             message.structs.push(Struct { name, versions: Versions::ALL, fields: Vec::new() });
@@ -169,7 +169,7 @@ pub fn parse(table: &str) -> Vec<Message> {
         }
         let field = parse_field(line.trim());
         last_struct = field.ty.structure().map(str::to_owned);
-        let within = open.last().expect("indentation").1;
+        let within = open.last().expect("a field is indented by at least two spaces").1;
         message.structs[within].fields.push(field);
     }
     for message in &mut messages {
@@ -178,25 +178,25 @@ pub fn parse(table: &str) -> Vec<Message> {
     messages
 }
 
-/// `NAME (key K) versions FROM-TO, flexible FROM+`
+/// Parses a message header: `NAME (key K) versions FROM-TO, flexible FROM+`.
 fn parse_head(head: &str) -> Message {
-    let (name, rest) = head.split_once(' ').expect("a name");
+    let (name, rest) = head.split_once(' ').expect("a message header starts with a name");
     let key =
-        rest.split_once("(key ").map(|(_, k)| k.split_once(')').expect("`)`").0.parse().expect("a key"));
-    let versions = rest.split_once("versions ").expect("versions").1;
-    let (versions, flexible) = versions.split_once(", flexible ").expect("flexible");
-    let flexible = flexible.split(' ').next().expect("flexible");
+        rest.split_once("(key ").map(|(_, k)| k.split_once(')').expect("the key ends with `)`").0.parse().expect("the key is a number"));
+    let versions = rest.split_once("versions ").expect("a message header lists its versions").1;
+    let (versions, flexible) = versions.split_once(", flexible ").expect("a message header lists its flexible versions");
+    let flexible = flexible.split(' ').next().expect("split yields at least one part");
     let flexible_from = if flexible == "none" { OPEN } else { Versions::parse(flexible).from };
     let versions = Versions::parse(versions);
     let own = Struct { name: name.to_owned(), versions, fields: Vec::new() };
     Message { name: name.to_owned(), key, versions, flexible_from, structs: vec![own] }
 }
 
-/// `Name: type  [v3+, null v3+, tag 0 (v3+), def -1, ign, key]`
+/// Parses a field: `Name: type  [v3+, null v3+, tag 0 (v3+), def -1, ign, key]`.
 fn parse_field(line: &str) -> Field {
     let (name, rest) = line.split_once(": ").unwrap_or_else(|| panic!("not a field: {line}"));
     let (ty, flags) = match rest.split_once("  [") {
-        Some((ty, flags)) => (ty, flags.strip_suffix(']').expect("`]`")),
+        Some((ty, flags)) => (ty, flags.strip_suffix(']').expect("the flags end with `]`")),
         None => (rest, ""),
     };
     let mut field = Field {
@@ -213,9 +213,9 @@ fn parse_field(line: &str) -> Field {
         if let Some(versions) = flag.strip_prefix("null v") {
             field.nullable = Some(Versions::parse(versions));
         } else if let Some(tag) = flag.strip_prefix("tag ") {
-            let (number, versions) = tag.split_once(" (v").expect("the versions of a tag");
-            field.tag = Some(number.parse().expect("a tag"));
-            field.versions = Versions::parse(versions.strip_suffix(')').expect("`)`"));
+            let (number, versions) = tag.split_once(" (v").expect("a tag is followed by its versions");
+            field.tag = Some(number.parse().expect("a tag is a number"));
+            field.versions = Versions::parse(versions.strip_suffix(')').expect("a tag's versions end with `)`"));
         } else if flag == "def" || flag.starts_with("def ") {
             field.default = Some(flag[3..].trim().to_owned());
         } else if flag == "ign" {
@@ -233,7 +233,7 @@ fn parse_field(line: &str) -> Field {
     field
 }
 
-/// Narrows the versions of structures to those in which they occur, and those of their fields to theirs.
+/// Narrows each struct's versions to those in which it occurs, and each field's versions to its struct's.
 fn settle_versions(message: &mut Message) {
     let mut seen = BTreeSet::from([message.name.clone()]);
     for i in 0..message.structs.len() {
@@ -261,7 +261,7 @@ fn settle_versions(message: &mut Message) {
     }
 }
 
-/// A line of the table of APIs.
+/// A row of the API table.
 #[derive(Clone, Debug)]
 pub struct Api {
     pub key: i16,
@@ -269,7 +269,7 @@ pub struct Api {
     pub broker: bool,
     pub controller: bool,
     pub forward: bool,
-    /// What Kafka 4.3 knows.
+    /// The versions that Kafka 4.3 supports.
     pub versions: Option<Versions>,
     pub unstable: bool,
 }
@@ -283,7 +283,7 @@ pub fn parse_apis(table: &str) -> Vec<Api> {
         let unstable = versions.ends_with('*');
         let versions = versions.trim_end_matches('*');
         apis.push(Api {
-            key: key.parse().expect("a key"),
+            key: key.parse().expect("an API key is a number"),
             name: name.to_owned(),
             broker: listeners.contains('B'),
             controller: listeners.contains('C'),
@@ -317,7 +317,7 @@ mod tests {
         assert_eq!(own.fields[0].nullable.unwrap().text(), "3-5");
         assert_eq!((own.fields[2].tag, own.fields[2].versions.text()), (Some(1), "4-5".into()));
         assert_eq!(part.versions.text(), "3-5");
-        // A field of versions in which the structure never occurs is left out.
+        // A field is dropped if its struct never occurs in the field's versions.
         assert_eq!(part.fields.len(), 1);
         assert_eq!(part.fields[0].versions.text(), "3-4");
     }

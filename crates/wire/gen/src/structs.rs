@@ -1,23 +1,23 @@
-//! Writes the structures of a message, and how they are read and written.
+//! Generates the structs of a message, with their decoding and encoding.
 
 use std::fmt::Write;
 
 use crate::names::snake;
 use crate::schema::{Field, Message, OPEN, Struct, Ty, Versions};
 
-/// Stands for the type of the response, which is known once all messages are.
+/// Placeholder for the response type, which is substituted once all messages are known.
 pub const RESPONSE: &str = "@RESPONSE@";
 
-/// What generated structures hold.
+/// Whether generated structs borrow or own their data.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Style {
-    /// Requests and responses: they borrow from the frame.
+    /// Requests and responses, which borrow from the frame.
     Borrowed,
-    /// Records: they own their data.
+    /// Records, which own their data.
     Owned,
 }
 
-/// The file of one message.
+/// Generates the source file of one message.
 pub fn file(message: &Message, style: Style) -> String {
     let unit = Unit { message, style };
     let mut body = String::new();
@@ -76,7 +76,7 @@ impl Unit<'_> {
     }
 
     fn find(&self, name: &str) -> &Struct {
-        self.message.structs.iter().find(|s| s.name == name).expect("parsing found every structure")
+        self.message.structs.iter().find(|s| s.name == name).expect("the parser checked that every struct is defined")
     }
 
     fn borrows(&self, name: &str) -> bool {
@@ -119,7 +119,7 @@ impl Unit<'_> {
         if is_option(field) { format!("Option<{plain}>") } else { plain }
     }
 
-    /// The value of a field in versions that lack it.
+    /// Returns the expression for a field's value in versions that lack it.
     fn default(&self, field: &Field) -> String {
         if is_option(field) {
             if field.default.as_deref().is_some_and(is_null) || field.ty == Ty::Records {
@@ -148,7 +148,7 @@ impl Unit<'_> {
             Ty::String => "Cow::Borrowed(\"\")".into(),
             Ty::Bytes if owned => "Vec::new()".into(),
             Ty::Bytes => "Cow::Borrowed(&[])".into(),
-            Ty::Records => unreachable!("records can be null"),
+            Ty::Records => unreachable!("records are always nullable"),
             Ty::Struct(name) => format!("{name}::default()"),
             Ty::Array(_) => "Vec::new()".into(),
         }
@@ -171,7 +171,7 @@ impl Unit<'_> {
         ) || (matches!(field.ty, Ty::Struct(_)) && !is_option(field))
     }
 
-    /// An expression that says whether a field has another value than its default.
+    /// Returns an expression that is true if a field differs from its default.
     fn is_set(&self, field: &Field) -> String {
         let name = format!("self.{}", snake(&field.name));
         let default = self.default(field);
@@ -221,7 +221,7 @@ impl Unit<'_> {
         out.push_str("}\n\n");
     }
 
-    /// Whether the encoding is flexible in these versions, as an expression.
+    /// Returns an expression that is true if the encoding is flexible, for a version within `versions`.
     fn flex(&self, versions: Versions) -> &'static str {
         if self.message.flexible_from <= versions.from {
             "true"
@@ -299,7 +299,7 @@ impl Unit<'_> {
                 write!(
                     body,
                     "{}{guard} => {{ {} = {}; r.tag_end(end)?; }}",
-                    field.tag.expect("tagged"),
+                    field.tag.expect("only tagged fields were selected"),
                     local(&field.name),
                     self.read_field(field, field.versions)
                 )
@@ -313,7 +313,7 @@ impl Unit<'_> {
         body.push('\n');
     }
 
-    /// An expression that reads a field within `versions`.
+    /// Returns an expression that reads a field, for a version within `versions`.
     fn read_field(&self, field: &Field, versions: Versions) -> String {
         let flex = self.flex(versions);
         if field.ty == Ty::Records {
@@ -321,7 +321,7 @@ impl Unit<'_> {
         }
         let Some(nullable) = field.nullable else { return self.read_plain(&field.ty, flex, "") };
         let read_opt = match &field.ty {
-            // A tagged structure says by a varint whether it is there, another by a signed byte.
+            // A tagged struct marks its presence with a varint, an untagged one with a signed byte.
             Ty::Struct(name) => {
                 let present = if field.tag.is_some() { "r.uvarint()? > 0" } else { "r.i8()? >= 0" };
                 format!("if {present} {{ Some({name}::read(r, version)?) }} else {{ None }}")
@@ -364,7 +364,7 @@ impl Unit<'_> {
         }
     }
 
-    /// The fewest bytes that a value takes in any version.
+    /// Returns the minimum encoded size of a value over all versions.
     fn smallest(&self, ty: &Ty) -> usize {
         let any_flexible = self.message.flexible_from <= self.message.versions.to;
         match ty {
@@ -447,7 +447,7 @@ impl Unit<'_> {
             let here = flexible.intersect(structure.versions).expect("some version is flexible");
             let mut counts = Vec::new();
             for field in &tagged {
-                let tag = field.tag.expect("tagged");
+                let tag = field.tag.expect("only tagged fields were selected");
                 let mut present = self.is_set(field);
                 if let Some(cond) = condition(field.versions, here) {
                     present = format!("{cond} && {present}");
@@ -457,7 +457,7 @@ impl Unit<'_> {
             }
             writeln!(body, "w.uvarint({});", counts.join(" + ")).unwrap();
             for field in tagged {
-                let tag = field.tag.expect("tagged");
+                let tag = field.tag.expect("only tagged fields were selected");
                 let write = self.write_field(&structure.name, field);
                 write!(body, "if tag{tag} {{ let start = w.begin_tag({tag}); {write} w.end_tag(start); }}")
                     .unwrap();
@@ -468,7 +468,7 @@ impl Unit<'_> {
         }
     }
 
-    /// Statements that write a field within its versions.
+    /// Returns statements that write a field in the versions that have it.
     fn write_field(&self, structure: &str, field: &Field) -> String {
         let flex = self.flex(field.versions);
         let name = format!("self.{}", snake(&field.name));
@@ -568,7 +568,7 @@ impl Unit<'_> {
     }
 }
 
-/// The variable that holds a field while its structure is read.
+/// Returns the name of the local variable that holds a field during decoding.
 fn local(name: &str) -> String {
     let name = snake(name);
     match name.as_str() {
@@ -577,7 +577,7 @@ fn local(name: &str) -> String {
     }
 }
 
-/// Whether statements use a variable.
+/// True if the generated code in `body` uses a variable.
 fn uses(body: &str, variable: &str) -> bool {
     body.match_indices(variable).any(|(at, _)| {
         let part = |c: char| c.is_alphanumeric() || c == '_';
@@ -617,7 +617,7 @@ fn method(fixed: &Ty) -> &'static str {
     }
 }
 
-/// The test that a version within `all` lies in `some`; none if it always does.
+/// Returns the condition for a version within `all` to be in `some`; `None` if it always is.
 fn condition(some: Versions, all: Versions) -> Option<String> {
     match (some.from <= all.from, some.to >= all.to) {
         (true, true) => None,
@@ -637,7 +637,7 @@ fn negated(condition: &str) -> String {
             return condition.replace(operator, opposite);
         }
     }
-    unreachable!("{condition} is a condition");
+    unreachable!("unexpected form of condition: {condition}");
 }
 
 fn field_doc(field: &Field, within: Versions) -> String {
@@ -654,7 +654,7 @@ fn field_doc(field: &Field, within: Versions) -> String {
     }
     match field.default.as_deref() {
         Some(default) if is_null(default) => doc.push_str(", null by default"),
-        // As in Kafka: whoever means null has to say so.
+        // As in Kafka, a nullable field is only null if that is set explicitly.
         Some("") | None if field.nullable.is_some() => doc.push_str(", can be null, empty by default"),
         Some("") | None => {}
         Some(default) => write!(doc, ", {} by default", default.to_lowercase()).unwrap(),

@@ -1,10 +1,10 @@
-//! Writes the schema tables as constants, for what interprets messages instead of knowing them.
+//! Generates the schema tables as constants, for code that interprets messages at run time.
 
 use std::fmt::Write;
 
 use crate::schema::{Field, Message, OPEN, Ty, Versions};
 
-/// The file with all tables; each family with the variant of its kind.
+/// Generates the file with all tables. Each family comes with the name of its `Kind` variant.
 pub fn file(families: &[(&str, Vec<Message>)]) -> String {
     let mut out = String::from(
         "//! The schema of every message and record.\n//!\n\

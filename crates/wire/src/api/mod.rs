@@ -1,6 +1,6 @@
-//! The APIs: their keys, the versions known of each, and the versions of their headers.
+//! API keys, the versions of each API, and their header versions.
 //!
-//! The versions that are advertised are those of Kafka 4.3 (`ApiKeys.java`, `ApiVersionsResponse.java`).
+//! The advertised versions are those of Kafka 4.3 (`ApiKeys.java`, `ApiVersionsResponse.java`).
 
 mod table;
 
@@ -8,38 +8,34 @@ pub use table::{APIS, ApiKey};
 
 use crate::codec::DecodeReason;
 
-/// Versions from `min` to `max`, both included.
+/// An inclusive range of versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct VersionRange {
-    /// The oldest.
     pub min: i16,
-    /// The latest.
     pub max: i16,
 }
 
 impl VersionRange {
-    /// Whether a version is one of these.
     pub fn contains(self, version: i16) -> bool {
         self.min <= version && version <= self.max
     }
 
-    /// The versions in both ranges, if there are any.
+    /// Returns the versions in both ranges, if there are any.
     pub fn intersect(self, other: VersionRange) -> Option<VersionRange> {
         let both = VersionRange { min: self.min.max(other.min), max: self.max.min(other.max) };
         (both.min <= both.max).then_some(both)
     }
 }
 
-/// What is known of an API.
+/// Static information about an API.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ApiInfo {
-    /// Its key.
     pub key: ApiKey,
     /// Kafka's name, such as `Fetch`.
     pub name: &'static str,
     /// The versions that this crate encodes and decodes.
     pub versions: VersionRange,
-    /// The versions that Kafka 4.3 knows, including an unstable one.
+    /// The versions that Kafka 4.3 supports, including an unstable one.
     pub kafka: Option<VersionRange>,
     /// The first flexible version; `i16::MAX` if there is none.
     pub flexible_from: i16,
@@ -47,7 +43,7 @@ pub struct ApiInfo {
     pub on_broker: bool,
     /// Whether a controller serves it.
     pub on_controller: bool,
-    /// Whether a broker passes it on to the active controller, in an Envelope.
+    /// Whether a broker forwards it to the active controller in an Envelope.
     pub forwardable: bool,
     /// Whether the latest version in `kafka` is unstable and hence not advertised.
     pub latest_unstable: bool,
@@ -64,8 +60,8 @@ impl ApiInfo {
 
     /// The versions that a broker advertises.
     ///
-    /// Produce is advertised from version 0 although 0 to 2 are refused: older librdkafka would otherwise not
-    /// compress (KAFKA-18659).
+    /// Produce is advertised from version 0 although 0 to 2 are rejected: older librdkafka would otherwise
+    /// not compress (KAFKA-18659).
     pub fn broker_versions(&self) -> Option<VersionRange> {
         let stable = self.stable().filter(|_| self.on_broker)?;
         Some(if self.key == ApiKey::Produce { VersionRange { min: 0, ..stable } } else { stable })
@@ -78,7 +74,7 @@ impl ApiInfo {
 }
 
 impl ApiKey {
-    /// What is known of it.
+    /// Returns the API's entry in the table.
     #[inline]
     pub fn info(self) -> &'static ApiInfo {
         &APIS[self.index()]
@@ -89,20 +85,20 @@ impl ApiKey {
         self.info().name
     }
 
-    /// Whether a version of it is flexible.
+    /// True if `version` of this API is flexible.
     #[inline]
     pub fn is_flexible(self, version: i16) -> bool {
         version >= self.info().flexible_from
     }
 
-    /// The version of the header of a request: 2 if the request is flexible, 1 otherwise.
+    /// Returns the request header version: 2 if the request is flexible, 1 otherwise.
     pub fn request_header_version(self, version: i16) -> i16 {
         if self.is_flexible(version) { 2 } else { 1 }
     }
 
-    /// The version of the header of a response: 1 if the response is flexible, 0 otherwise.
+    /// Returns the response header version: 1 if the response is flexible, 0 otherwise.
     ///
-    /// That of ApiVersions is always 0, since a client must be able to read it before it knows any version.
+    /// ApiVersions always uses 0, since a client must be able to read it before versions are negotiated.
     #[inline]
     pub fn response_header_version(self, version: i16) -> i16 {
         if self != ApiKey::ApiVersions && self.is_flexible(version) { 1 } else { 0 }

@@ -1,4 +1,4 @@
-//! The batches of a rope.
+//! Iteration over the record batches in a rope.
 
 use bytes::Bytes;
 
@@ -9,17 +9,16 @@ use crate::codec::Reader;
 use crate::codecs::{Codecs, Compression};
 use crate::rope::Rope;
 
-/// A batch and its bytes.
+/// A record batch with its parsed header.
 #[derive(Clone, Debug)]
 pub struct Batch {
-    /// Its header.
     pub header: BatchHeader,
-    /// All of its bytes, with the header; they share the pieces of the rope.
+    /// The whole batch, including the header. Shares the pieces of the source rope.
     pub bytes: Rope,
 }
 
 impl Batch {
-    /// The batch at the beginning of a rope.
+    /// Parses the batch at the start of a rope.
     pub fn parse(rope: &Rope) -> Result<Batch, BatchError> {
         let mut batches = Batches::new(rope);
         let (wanted, left) = (HEADER_LEN, rope.len());
@@ -27,21 +26,21 @@ impl Batch {
         Ok(first)
     }
 
-    /// Takes the first batch off a rope. `None` if there is no whole one.
+    /// Removes the first batch from a rope. Returns `None` if there is no complete batch.
     #[inline]
     pub fn take_first(rope: &mut Rope) -> Option<Result<Batch, BatchError>> {
         let first = Batches::new(rope).next()?;
         Some(first.inspect(|batch| rope.advance(batch.bytes.len())))
     }
 
-    /// Whether its CRC is right.
+    /// Verifies the batch's CRC.
     #[inline]
     pub fn check_crc(&self, codecs: &dyn Codecs) -> Result<(), BatchError> {
         self.header.check_crc(&self.bytes, codecs)
     }
 
-    /// Its records, decompressed to at most `limit` bytes. Without compression they are shared if they lie in one
-    /// piece.
+    /// Returns the records, decompressed to at most `limit` bytes. Uncompressed records in a single piece are
+    /// not copied.
     pub fn records(&self, codecs: &dyn Codecs, limit: usize) -> Result<Records, BatchError> {
         let raw = match self.bytes.pieces() {
             [one] => one.slice(HEADER_LEN..),
@@ -55,7 +54,7 @@ impl Batch {
     }
 }
 
-/// Iterates the headers of the batches of a rope, with the position of each. See [`Batches`] for how it ends.
+/// Iterates over the batch headers in a rope, with the position of each. Ends like [`Batches`].
 #[derive(Clone, Debug)]
 pub struct HeaderIter<'a> {
     reader: Reader<'a>,
@@ -63,18 +62,17 @@ pub struct HeaderIter<'a> {
 }
 
 impl<'a> HeaderIter<'a> {
-    /// The batches of `rope`.
     #[inline]
     pub fn new(rope: &'a Rope) -> HeaderIter<'a> {
         HeaderIter { reader: Reader::new(rope), failed: false }
     }
 
-    /// The bytes that are left: after the last whole batch, those of a partial one.
+    /// Returns the number of unread bytes. After the last complete batch, that is the size of a partial one.
     pub fn trailing(&self) -> usize {
         self.reader.remaining()
     }
 
-    /// The next header, if its batch is whole. The reader stays before it.
+    /// Returns the next header without advancing, if its batch is complete.
     fn peek(&mut self) -> Option<Result<BatchHeader, BatchError>> {
         if self.failed || self.reader.remaining() == 0 {
             return None;
@@ -95,12 +93,12 @@ impl<'a> HeaderIter<'a> {
 }
 
 impl HeaderIter<'_> {
-    /// The header where it lies in several pieces, or is not whole.
+    /// Parses a header that spans several pieces or is incomplete.
     #[cold]
     fn parse_across(&self) -> Result<BatchHeader, BatchError> {
         let mut bytes = [0; HEADER_LEN];
         let len = HEADER_LEN.min(self.reader.remaining());
-        self.reader.clone().copy_exact(&mut bytes[..len]).expect("so many are left");
+        self.reader.clone().copy_exact(&mut bytes[..len]).expect("len is at most the number of remaining bytes");
         BatchHeader::parse(&bytes[..len])
     }
 }
@@ -114,25 +112,24 @@ impl Iterator for HeaderIter<'_> {
             Ok(header) => header,
             Err(error) => return Some(Err(error)),
         };
-        self.reader.skip(header.size_in_bytes()).expect("the batch is whole");
+        self.reader.skip(header.size_in_bytes()).expect("peek checked that the batch is complete");
         Some(Ok((at, header)))
     }
 }
 
-/// Iterates the batches of a rope; ends after the first error, or before a partial batch.
+/// Iterates over the batches in a rope. Ends after the first error, or before a partial batch.
 ///
-/// A fetch may end in a part of a batch, which is no error: [`Batches::trailing`] says how many bytes it has.
+/// A fetch may end with a partial batch, which is not an error: [`Batches::trailing`] returns its size.
 #[derive(Clone, Debug)]
 pub struct Batches<'a>(HeaderIter<'a>);
 
 impl<'a> Batches<'a> {
-    /// The batches of `rope`.
     #[inline]
     pub fn new(rope: &'a Rope) -> Batches<'a> {
         Batches(HeaderIter::new(rope))
     }
 
-    /// The bytes that are left: after the last whole batch, those of a partial one.
+    /// Returns the number of unread bytes. After the last complete batch, that is the size of a partial one.
     pub fn trailing(&self) -> usize {
         self.0.trailing()
     }
@@ -146,7 +143,7 @@ impl Iterator for Batches<'_> {
             Ok(header) => header,
             Err(error) => return Some(Err(error)),
         };
-        let bytes = self.0.reader.take_rope(header.size_in_bytes()).expect("the batch is whole");
+        let bytes = self.0.reader.take_rope(header.size_in_bytes()).expect("peek checked that the batch is complete");
         Some(Ok(Batch { header, bytes }))
     }
 }

@@ -1,4 +1,4 @@
-//! Making batches.
+//! Builds record batches.
 
 use alloc::vec::Vec;
 
@@ -12,16 +12,15 @@ use super::{
 };
 use crate::codecs::{Codecs, Compression};
 
-/// What a batch says of itself beside its records.
+/// Header fields of a batch that do not derive from its records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BatchOptions {
-    /// The offset of the first record; a client's is 0.
+    /// Offset of the first record; clients write 0.
     pub base_offset: i64,
-    /// The leader epoch; a client's is -1.
+    /// Partition leader epoch; clients write -1.
     pub leader_epoch: i32,
-    /// How to compress the records.
     pub compression: Compression,
-    /// The compression level; the codec's own if absent.
+    /// Compression level; `None` for the codec's default.
     pub level: Option<i32>,
     /// The producer id, or -1.
     pub producer_id: i64,
@@ -29,15 +28,15 @@ pub struct BatchOptions {
     pub producer_epoch: i16,
     /// The sequence number of the first record, or -1.
     pub base_sequence: i32,
-    /// Whether it belongs to a transaction.
+    /// True if the batch is part of a transaction.
     pub transactional: bool,
-    /// Whether its records are for Kafka itself.
+    /// True for a batch of control records.
     pub control: bool,
-    /// The time of the append, if that is to be the timestamp of all records.
+    /// If set, the batch uses `LogAppendTime` with this timestamp.
     pub log_append_time: Option<i64>,
-    /// When tombstones and markers may go, if compaction has set it.
+    /// Time after which tombstones and markers may be removed, if compaction has set it.
     pub delete_horizon: Option<i64>,
-    /// The last offset less the base offset, if it is not that of the last record: compaction keeps it.
+    /// Overrides the last offset delta, which compaction preserves even if it removes the last record.
     pub last_offset_delta: Option<i32>,
 }
 
@@ -60,10 +59,10 @@ impl Default for BatchOptions {
     }
 }
 
-/// Makes a batch: records are appended into one buffer, without an allocation for each.
+/// Builds a batch by appending records to one buffer, without an allocation per record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BatchBuilder {
-    /// Room for the header, then the records.
+    /// Space for the header, followed by the records.
     buf: Vec<u8>,
     base_timestamp: i64,
     max_timestamp: i64,
@@ -78,12 +77,11 @@ impl Default for BatchBuilder {
 }
 
 impl BatchBuilder {
-    /// An empty batch.
     pub fn new() -> BatchBuilder {
         BatchBuilder::default()
     }
 
-    /// An empty batch with room for `capacity` bytes, header and records.
+    /// Creates an empty batch with `capacity` bytes for header and records.
     #[inline]
     pub fn with_capacity(capacity: usize) -> BatchBuilder {
         let mut buf = Vec::with_capacity(capacity.max(HEADER_LEN));
@@ -97,23 +95,21 @@ impl BatchBuilder {
         }
     }
 
-    /// An empty batch whose timestamps are relative to `base`: compaction needs it when a delete horizon takes the
-    /// place of the first timestamp.
+    /// Creates an empty batch whose timestamps are relative to `base`. Compaction needs this when a delete
+    /// horizon replaces the base timestamp.
     pub fn with_base_timestamp(capacity: usize, base: i64) -> BatchBuilder {
         BatchBuilder { base_timestamp: base, ..BatchBuilder::with_capacity(capacity) }
     }
 
-    /// The size of the batch so far, uncompressed.
+    /// Returns the uncompressed size of the batch so far.
     pub fn len(&self) -> usize {
         self.buf.len()
     }
 
-    /// The number of records.
     pub fn count(&self) -> i32 {
         self.count
     }
 
-    /// Whether there are no records.
     pub fn is_empty(&self) -> bool {
         self.count == 0
     }
@@ -123,7 +119,7 @@ impl BatchBuilder {
         self.max_timestamp
     }
 
-    /// The size that a record would add, exactly.
+    /// Returns the exact number of bytes that a record would add.
     pub fn size_of(
         &self,
         timestamp: i64,
@@ -134,7 +130,7 @@ impl BatchBuilder {
         size_with_length(self.body_of(self.last_offset_delta + 1, timestamp, key, value, headers))
     }
 
-    /// The size of a record's body, at an offset after the base offset.
+    /// Returns the size of a record without its length prefix.
     #[inline(always)]
     fn body_of(
         &self,
@@ -148,8 +144,8 @@ impl BatchBuilder {
         body_size(timestamp_delta, offset_delta, key, value, headers)
     }
 
-    /// Appends a record, unless the batch would then be larger than `fits` allows: that is asked about the size that the
-    /// record adds. Whether it was appended.
+    /// Appends a record if `fits` accepts the number of bytes that it would add. Returns true if it was
+    /// appended.
     pub fn append_if(
         &mut self,
         timestamp: i64,
@@ -167,18 +163,19 @@ impl BatchBuilder {
         true
     }
 
-    /// An upper bound of the size of a batch of one such record (`DefaultRecordBatch.estimateBatchSizeUpperBound`).
+    /// Returns an upper bound for the size of a batch with only this record
+    /// (`DefaultRecordBatch.estimateBatchSizeUpperBound`).
     #[inline]
     pub fn size_upper_bound(
         key: Option<&[u8]>,
         value: Option<&[u8]>,
         headers: &[(&str, Option<&[u8]>)],
     ) -> usize {
-        // The length, attributes, timestamp delta and offset delta at their largest.
+        // Maximum sizes of the length, attributes, timestamp delta and offset delta.
         HEADER_LEN + 5 + 1 + 10 + 5 + payload_size(key, value, headers)
     }
 
-    /// Appends a record, at the offset after the last one.
+    /// Appends a record at the next offset.
     pub fn append(
         &mut self,
         timestamp: i64,
@@ -189,10 +186,10 @@ impl BatchBuilder {
         self.append_at(self.last_offset_delta + 1, timestamp, key, value, headers);
     }
 
-    /// The most that a record without headers adds beside its key and its value.
+    /// Maximum size of a record without headers, excluding its key and value.
     pub const RECORD_OVERHEAD: usize = 5 + 1 + 10 + 5 + 5 + 5 + 1;
 
-    /// Appends a record with a value and without headers, at the offset after the last one.
+    /// Fast path of `append` for a record with a value and no headers.
     #[inline]
     pub fn append_plain(&mut self, timestamp: i64, key: Option<&[u8]>, value: &[u8]) {
         if !self.has_base() {
@@ -219,7 +216,8 @@ impl BatchBuilder {
         self.count += 1;
     }
 
-    /// Appends a record at the offset `offset_delta` after the base offset. Panics if that is not after the last one.
+    /// Appends a record at `offset_delta` from the base offset. Panics unless that is after the previous
+    /// record.
     #[inline(never)]
     pub fn append_at(
         &mut self,
@@ -229,7 +227,7 @@ impl BatchBuilder {
         value: Option<&[u8]>,
         headers: &[(&str, Option<&[u8]>)],
     ) {
-        assert!(offset_delta > self.last_offset_delta, "offset deltas ascend");
+        assert!(offset_delta > self.last_offset_delta, "offset deltas must be strictly increasing");
         let body = self.body_of(offset_delta, timestamp, key, value, headers);
         self.write(offset_delta, body, timestamp, key, value, headers);
     }
@@ -270,13 +268,13 @@ impl BatchBuilder {
         self.count > 0 || self.base_timestamp != NO_TIMESTAMP
     }
 
-    /// Takes everything out, to finish it. What is left may only be dropped.
+    /// Moves the contents out so that they can be finished. Afterwards `self` may only be dropped.
     #[inline]
     pub fn take(&mut self) -> BatchBuilder {
         BatchBuilder { buf: core::mem::take(&mut self.buf), ..*self }
     }
 
-    /// The batch. Its records are compressed, its header and CRC filled in.
+    /// Compresses the records, fills in the header and CRC, and returns the batch.
     pub fn finish(mut self, codecs: &dyn Codecs, options: &BatchOptions) -> Result<Bytes, BatchError> {
         if options.compression != Compression::None {
             let records = codecs.compress(options.compression, options.level, &self.buf[HEADER_LEN..])?;
@@ -316,7 +314,7 @@ impl BatchBuilder {
     }
 }
 
-/// The size of a record with the length before its body.
+/// Returns the size of a record including its length prefix.
 #[inline(always)]
 fn size_with_length(body: usize) -> usize {
     varint::size(body as i64) + body
@@ -367,7 +365,7 @@ mod tests {
 
     use super::*;
 
-    /// Numbers around those at which a varint gets longer.
+    /// Generates numbers near the boundaries at which a varint grows.
     fn number() -> impl Strategy<Value = usize> {
         prop_oneof![4 => 0..4usize, 4 => 50..70usize, 1 => 8_140..8_200usize]
     }

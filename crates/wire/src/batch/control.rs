@@ -1,4 +1,4 @@
-//! Control records: the end of a transaction, and what the quorum writes into the metadata log.
+//! Control records: transaction markers, and KRaft's records in the metadata log.
 //!
 //! Follows `ControlRecordType.java`, `EndTransactionMarker.java` and `ControlRecordUtils.java`.
 
@@ -15,7 +15,7 @@ use crate::records::{
     VotersRecord,
 };
 
-/// The kind of a control record: the number in its key.
+/// The type of a control record, as encoded in its key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ControlRecordType {
     /// A transaction was aborted.
@@ -24,20 +24,19 @@ pub enum ControlRecordType {
     Commit,
     /// A leader of the quorum was elected.
     LeaderChange,
-    /// The beginning of a snapshot.
+    /// The start of a snapshot.
     SnapshotHeader,
     /// The end of a snapshot.
     SnapshotFooter,
-    /// The version of KRaft.
+    /// The `kraft.version` level.
     KRaftVersion,
     /// The voters of the quorum.
     KRaftVoters,
-    /// One that this version does not know; to be skipped.
+    /// An unknown type, which readers skip.
     Unknown(i16),
 }
 
 impl ControlRecordType {
-    /// The kind with this number.
     pub fn from_id(id: i16) -> ControlRecordType {
         match id {
             0 => ControlRecordType::Abort,
@@ -51,7 +50,6 @@ impl ControlRecordType {
         }
     }
 
-    /// Its number.
     pub fn id(self) -> i16 {
         match self {
             ControlRecordType::Abort => 0,
@@ -65,7 +63,7 @@ impl ControlRecordType {
         }
     }
 
-    /// Parses the key of a control record: its version, which only grows at the end, and its kind.
+    /// Parses a control record's key: a version, then the type. Later versions may only append fields.
     pub fn parse_key(key: &[u8]) -> Result<ControlRecordType, BatchError> {
         let mut r = Reader::from_slice(key);
         r.begin("control record key");
@@ -76,14 +74,14 @@ impl ControlRecordType {
         Ok(ControlRecordType::from_id(r.i16()?))
     }
 
-    /// The key of a control record.
+    /// Encodes the key of a control record of this type.
     pub fn key(self) -> [u8; 4] {
         let [high, low] = self.id().to_be_bytes();
         [0, 0, high, low]
     }
 }
 
-/// A control record.
+/// A decoded control record.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ControlRecord {
     /// A transaction was aborted.
@@ -92,20 +90,19 @@ pub enum ControlRecord {
     Commit(EndTxnMarker),
     /// A leader of the quorum was elected.
     LeaderChange(LeaderChangeMessage),
-    /// The beginning of a snapshot.
+    /// The start of a snapshot.
     SnapshotHeader(SnapshotHeaderRecord),
     /// The end of a snapshot.
     SnapshotFooter(SnapshotFooterRecord),
-    /// The version of KRaft.
+    /// The `kraft.version` level.
     KRaftVersion(KRaftVersionRecord),
     /// The voters of the quorum.
     KRaftVoters(VotersRecord),
-    /// One that this version does not know; to be skipped.
+    /// An unknown type, which readers skip.
     Unknown(i16),
 }
 
 impl ControlRecord {
-    /// Its kind.
     pub fn kind(&self) -> ControlRecordType {
         match self {
             ControlRecord::Abort(_) => ControlRecordType::Abort,
@@ -127,8 +124,8 @@ impl ControlRecord {
         ControlRecord::decode(key, value)
     }
 
-    /// Decodes a control record. Every value begins with its version; later versions only add to the end, so that
-    /// the latest known one is read and the rest is left.
+    /// Decodes a control record. Every value starts with its version. Later versions only append fields, so
+    /// they are read as the latest known version and the rest is ignored.
     pub fn decode(key: &[u8], value: &[u8]) -> Result<ControlRecord, BatchError> {
         Ok(match ControlRecordType::parse_key(key)? {
             ControlRecordType::Abort => ControlRecord::Abort(after_version(value)?),
@@ -142,7 +139,7 @@ impl ControlRecord {
         })
     }
 
-    /// The value. That of an unknown kind is empty.
+    /// Encodes the value, which is empty for an unknown type.
     pub fn encode_value(&self) -> Result<Vec<u8>, BatchError> {
         let mut w = Writer::with_capacity(64);
         match self {
@@ -170,21 +167,21 @@ fn version_of<T: crate::codec::Record>(r: &mut Reader<'_>) -> Result<i16, BatchE
     Ok(version.min(T::MAX_VERSION))
 }
 
-/// A version, and the record after it.
+/// Decodes a record that is preceded by its version.
 fn after_version<T: crate::codec::Record>(value: &[u8]) -> Result<T, BatchError> {
     let mut r = Reader::from_slice(value);
     let version = version_of::<T>(&mut r)?;
     Ok(T::decode(&mut r, version)?)
 }
 
-/// A record whose first field is its version.
+/// Decodes a record whose first field is its version.
 fn with_version<T: crate::codec::Record>(value: &[u8]) -> Result<T, BatchError> {
     let mut r = Reader::from_slice(value);
     let version = version_of::<T>(&mut r.clone())?;
     Ok(T::decode(&mut r, version)?)
 }
 
-/// A batch of control records, uncompressed and without a producer, as the quorum writes them.
+/// Builds a batch of control records as KRaft writes them: uncompressed and without a producer.
 pub fn control_batch(
     codecs: &dyn Codecs,
     base_offset: i64,
@@ -200,7 +197,7 @@ pub fn control_batch(
         .finish(codecs, &BatchOptions { base_offset, leader_epoch, control: true, ..BatchOptions::default() })
 }
 
-/// The marker that ends a producer's transaction in a partition.
+/// Builds the marker batch that ends a producer's transaction in a partition.
 pub fn end_txn_marker_batch(
     codecs: &dyn Codecs,
     options: &BatchOptions,

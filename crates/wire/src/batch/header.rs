@@ -1,4 +1,4 @@
-//! The header of a batch, and what a leader may change in it.
+//! The batch header, and functions that rewrite its fields.
 
 use bytes::Bytes;
 
@@ -6,13 +6,13 @@ use super::{BatchError, CRC_FROM, HEADER_LEN, LOG_OVERHEAD, MAGIC};
 use crate::codecs::{Codecs, Compression};
 use crate::rope::Rope;
 
-/// What the timestamps of a batch mean.
+/// The meaning of a batch's timestamps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub enum TimestampType {
-    /// When the producer made the record.
+    /// The time at which the producer created the record.
     #[default]
     CreateTime,
-    /// When the leader appended the batch.
+    /// The time at which the leader appended the batch.
     LogAppendTime,
 }
 
@@ -26,7 +26,7 @@ impl TimestampType {
     }
 }
 
-/// The attributes of a batch, as they stand in its header.
+/// The attribute bits of a batch header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct Attributes(pub i16);
 
@@ -37,7 +37,6 @@ impl Attributes {
     const CONTROL: i16 = 0x20;
     const DELETE_HORIZON: i16 = 0x40;
 
-    /// The attributes with these properties.
     pub fn new(
         compression: Compression,
         timestamp_type: TimestampType,
@@ -59,13 +58,11 @@ impl Attributes {
         Attributes(bits)
     }
 
-    /// How the records are compressed.
     pub fn compression(self) -> Result<Compression, BatchError> {
         let id = (self.0 & Attributes::COMPRESSION) as u8;
         Compression::from_id(id).ok_or(BatchError::Compression(id))
     }
 
-    /// What the timestamps mean.
     pub fn timestamp_type(self) -> TimestampType {
         if self.0 & Attributes::LOG_APPEND_TIME != 0 {
             TimestampType::LogAppendTime
@@ -74,40 +71,38 @@ impl Attributes {
         }
     }
 
-    /// Whether the batch belongs to a transaction.
     pub fn is_transactional(self) -> bool {
         self.0 & Attributes::TRANSACTIONAL != 0
     }
 
-    /// Whether its records are for Kafka itself.
     pub fn is_control(self) -> bool {
         self.0 & Attributes::CONTROL != 0
     }
 
-    /// Whether compaction has set the time at which tombstones and markers may go.
+    /// True if compaction has set the time after which tombstones and markers may be removed.
     pub fn has_delete_horizon(self) -> bool {
         self.0 & Attributes::DELETE_HORIZON != 0
     }
 }
 
-/// The header of a batch, every field of it.
+/// All fields of a batch header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BatchHeader {
-    /// The offset of the first record (of the first that there was, after compaction).
+    /// Offset of the first record. Compaction preserves it even if it removes that record.
     pub base_offset: i64,
     /// The number of bytes after this field.
     pub batch_length: i32,
     /// The epoch of the leader that appended the batch; -1 from clients. Not in the CRC.
     pub partition_leader_epoch: i32,
-    /// The format: 2.
+    /// The message format version: 2.
     pub magic: i8,
     /// CRC-32C of everything from the attributes on.
     pub crc: u32,
     /// Compression and flags.
     pub attributes: Attributes,
-    /// The last offset less the base offset. Compaction keeps it.
+    /// The last offset minus the base offset. Compaction preserves it.
     pub last_offset_delta: i32,
-    /// What the records' timestamps are relative to; the delete horizon if the attributes say so.
+    /// Base of the records' timestamp deltas. Also the delete horizon if that attribute is set.
     pub base_timestamp: i64,
     /// The highest timestamp.
     pub max_timestamp: i64,
@@ -117,7 +112,6 @@ pub struct BatchHeader {
     pub producer_epoch: i16,
     /// The sequence number of the first record, or -1.
     pub base_sequence: i32,
-    /// The number of records.
     pub record_count: i32,
 }
 
@@ -129,7 +123,7 @@ fn be<const N: usize>(bytes: &[u8; HEADER_LEN], at: usize) -> [u8; N] {
 }
 
 impl BatchHeader {
-    /// Parses the header at the beginning of `bytes`. It says nothing of the rest of the batch, which may be absent.
+    /// Parses the header at the start of `bytes`. The rest of the batch is not checked and may be missing.
     #[inline(always)]
     pub fn parse(bytes: &[u8]) -> Result<BatchHeader, BatchError> {
         let Some(b) = bytes.first_chunk::<HEADER_LEN>() else { return Err(BatchHeader::too_short(bytes)) };
@@ -157,14 +151,16 @@ impl BatchHeader {
         Ok(header)
     }
 
-    /// The header of a rope that is exactly one batch, as most are. `None`: [`Batches`](super::Batches) tells what it is.
+    /// Fast path for a rope that holds exactly one batch, as most do. On `None`, use
+    /// [`Batches`](super::Batches).
     #[inline(always)]
     pub fn of_only(records: &Rope) -> Option<BatchHeader> {
         let header = BatchHeader::parse(records.head().first_chunk::<HEADER_LEN>()?).ok()?;
         (header.size_in_bytes() == records.len()).then_some(header)
     }
 
-    /// An old batch may be shorter than a header of format 2: it is named as what it is.
+    /// Builds the error for a short input. A batch of an old format may be shorter than a v2 header, and is
+    /// reported by its magic.
     #[cold]
     fn too_short(bytes: &[u8]) -> BatchError {
         match bytes.get(16) {
@@ -173,7 +169,7 @@ impl BatchHeader {
         }
     }
 
-    /// The header as bytes.
+    /// Encodes the header.
     pub fn to_bytes(&self) -> [u8; HEADER_LEN] {
         let mut out = [0; HEADER_LEN];
         out[0..8].copy_from_slice(&self.base_offset.to_be_bytes());
@@ -192,7 +188,7 @@ impl BatchHeader {
         out
     }
 
-    /// The offset of the last record. It wraps instead of overflowing: a hostile header is the caller's to refuse.
+    /// Returns the offset of the last record. Wraps on overflow: the caller must reject malicious headers.
     pub fn last_offset(&self) -> i64 {
         self.base_offset.wrapping_add(self.last_offset_delta as i64)
     }
@@ -202,33 +198,28 @@ impl BatchHeader {
         self.last_offset().wrapping_add(1)
     }
 
-    /// The size of the whole batch.
+    /// Returns the size of the batch, including its header.
     pub fn size_in_bytes(&self) -> usize {
-        // Parsing has refused what is less than a header.
+        // `parse` has rejected lengths shorter than a header.
         self.batch_length as usize + LOG_OVERHEAD
     }
 
-    /// How the records are compressed.
     pub fn compression(&self) -> Result<Compression, BatchError> {
         self.attributes.compression()
     }
 
-    /// What the timestamps mean.
     pub fn timestamp_type(&self) -> TimestampType {
         self.attributes.timestamp_type()
     }
 
-    /// Whether the batch belongs to a transaction.
     pub fn is_transactional(&self) -> bool {
         self.attributes.is_transactional()
     }
 
-    /// Whether its records are for Kafka itself.
     pub fn is_control(&self) -> bool {
         self.attributes.is_control()
     }
 
-    /// Whether a producer id stands in it.
     pub fn has_producer_id(&self) -> bool {
         self.producer_id > super::NO_PRODUCER_ID
     }
@@ -241,12 +232,13 @@ impl BatchHeader {
         super::increment_sequence(self.base_sequence, self.last_offset_delta)
     }
 
-    /// When tombstones and markers may go, in milliseconds, once compaction has set it.
+    /// Returns the time in milliseconds after which tombstones and markers may be removed, if compaction has
+    /// set it.
     pub fn delete_horizon(&self) -> Option<i64> {
         self.attributes.has_delete_horizon().then_some(self.base_timestamp)
     }
 
-    /// Whether `batch`, which begins with this header, has the CRC that the header says.
+    /// Verifies the CRC of `batch`, which must start with this header.
     #[inline]
     pub fn check_crc(&self, batch: &Rope, codecs: &dyn Codecs) -> Result<(), BatchError> {
         let computed = crc(batch, codecs);
@@ -262,7 +254,7 @@ fn wrong_magic(magic: i8) -> BatchError {
     if magic == 0 || magic == 1 { BatchError::OldMagic(magic) } else { BatchError::UnknownMagic(magic) }
 }
 
-/// The CRC-32C of a batch: of everything from the attributes on.
+/// Computes the CRC-32C of a batch, which covers everything from the attributes on.
 #[inline]
 pub(super) fn crc(batch: &Rope, codecs: &dyn Codecs) -> u32 {
     if let [one] = batch.pieces() {
@@ -280,7 +272,7 @@ pub(super) fn crc(batch: &Rope, codecs: &dyn Codecs) -> u32 {
     crc
 }
 
-/// The first 16 bytes of a batch with another base offset and leader epoch, which the CRC does not cover.
+/// Replaces the base offset and leader epoch in the first 16 bytes of a batch, which the CRC does not cover.
 pub fn patch_first_16(first: &[u8; 16], base_offset: i64, leader_epoch: i32) -> [u8; 16] {
     let mut out = *first;
     out[0..8].copy_from_slice(&base_offset.to_be_bytes());
@@ -288,8 +280,8 @@ pub fn patch_first_16(first: &[u8; 16], base_offset: i64, leader_epoch: i32) -> 
     out
 }
 
-/// The batch with another base offset and leader epoch. Its records are shared, not copied. Panics if it is shorter
-/// than 16 bytes.
+/// Returns the batch with a new base offset and leader epoch, without copying its records. Panics if it is
+/// shorter than 16 bytes.
 pub fn stamp(batch: &Rope, base_offset: i64, leader_epoch: i32) -> Rope {
     let mut first = [0; 16];
     batch.copy_to(0, &mut first);
@@ -298,8 +290,8 @@ pub fn stamp(batch: &Rope, base_offset: i64, leader_epoch: i32) -> Rope {
     out
 }
 
-/// The batch with the time of its append as its timestamp, and its CRC computed again. Its records are shared, not
-/// copied. Panics if it is shorter than its header.
+/// Returns the batch with a `LogAppendTime` timestamp and a recomputed CRC, without copying its records.
+/// Panics if it is shorter than a header.
 pub fn restamp_log_append_time(
     batch: &Rope,
     base_offset: i64,
@@ -317,8 +309,8 @@ pub fn restamp_log_append_time(
     Ok(with_header(batch, header, codecs))
 }
 
-/// The batch with another producer id, epoch and base sequence, and its CRC computed again. Its records are shared, not
-/// copied. Panics if it is shorter than its header.
+/// Returns the batch with a new producer id, epoch and base sequence and a recomputed CRC, without copying
+/// its records. Panics if it is shorter than a header.
 pub fn restamp_producer(
     batch: &Rope,
     producer_id: i64,
@@ -332,7 +324,7 @@ pub fn restamp_producer(
     Ok(with_header(batch, header, codecs))
 }
 
-/// The batch with another header, but for the CRC, which is computed.
+/// Returns the batch with a new header, whose CRC is recomputed.
 fn with_header(batch: &Rope, mut header: BatchHeader, codecs: &dyn Codecs) -> Rope {
     let records = batch.slice(HEADER_LEN, batch.len() - HEADER_LEN);
     let mut sum = codecs.crc32c(0, &header.to_bytes()[CRC_FROM..]);

@@ -1,10 +1,10 @@
 //! Record batches, format 2 (KIP-98; `DefaultRecordBatch.java`, `DefaultRecord.java`).
 //!
-//! A batch is a header of 61 bytes and its records, which may be compressed as one blob. [`BatchHeader`] parses and
-//! keeps every field; [`Batches`] walks the batches of a rope without copying; [`RecordIter`] yields borrowed
-//! records; [`BatchBuilder`] makes batches. The base offset and the leader epoch lie before the CRC's range, so that
-//! a leader can stamp a client's batch by changing its first 16 bytes: see [`stamp`]. Formats 0 and 1 are recognised
-//! and refused.
+//! A batch is a 61-byte header followed by its records, which may be compressed as one blob. [`BatchHeader`]
+//! holds every header field, [`Batches`] iterates over the batches in a rope without copying, [`RecordIter`]
+//! yields borrowed records, and [`BatchBuilder`] builds batches. The CRC does not cover the base offset and
+//! the leader epoch, so a leader can stamp a client's batch by changing its first 16 bytes: see [`stamp`].
+//! Formats 0 and 1 are recognised and rejected.
 
 mod batches;
 mod builder;
@@ -26,32 +26,26 @@ use crate::codecs::CodecError;
 
 /// The size of a batch's header.
 pub const HEADER_LEN: usize = 61;
-/// The size of the base offset and the length, which the length does not count.
+/// Size of the base offset and length fields, which the batch length excludes.
 pub const LOG_OVERHEAD: usize = 12;
-/// Where the CRC's range begins.
+/// Position of the first byte that the CRC covers.
 pub const CRC_FROM: usize = 21;
 /// The only format that is written.
 pub const MAGIC: i8 = 2;
-/// No producer id.
 pub const NO_PRODUCER_ID: i64 = -1;
-/// No producer epoch.
 pub const NO_PRODUCER_EPOCH: i16 = -1;
-/// No sequence number.
 pub const NO_SEQUENCE: i32 = -1;
-/// No leader epoch: what clients write.
+/// The leader epoch that clients write.
 pub const NO_LEADER_EPOCH: i32 = -1;
-/// No timestamp.
 pub const NO_TIMESTAMP: i64 = -1;
 
-/// What is wrong with a batch.
+/// An error in reading or building a batch.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BatchError {
     /// The bytes end before the batch does.
     #[error("the batch needs {wanted} bytes and {left} are left")]
     Truncated {
-        /// The bytes needed.
         wanted: usize,
-        /// The bytes left.
         left: usize,
     },
     /// Format 0 or 1, from before Kafka 0.11: no longer written or read by Kafka 4 clients.
@@ -60,24 +54,22 @@ pub enum BatchError {
     /// A format that does not exist.
     #[error("unknown magic byte {0}")]
     UnknownMagic(i8),
-    /// The length is less than that of a header.
+    /// The batch length is smaller than a header.
     #[error("the batch length {0} is too small")]
     TooSmall(i32),
-    /// The CRC does not match: the batch is damaged.
+    /// The stored CRC does not match the content.
     #[error("the CRC is {stored:08x} and should be {computed:08x}")]
     Crc {
-        /// What the header says.
         stored: u32,
-        /// What the bytes have.
         computed: u32,
     },
-    /// A compression that Kafka does not know.
+    /// An unknown compression id.
     #[error("unknown compression {0}")]
     Compression(u8),
     /// The records could not be decompressed.
     #[error(transparent)]
     Codec(#[from] CodecError),
-    /// A record contradicts itself or the batch.
+    /// A record is inconsistent with itself or with the batch header.
     #[error("a record is malformed: {0}")]
     Record(&'static str),
     /// A control record could not be decoded.
@@ -88,12 +80,12 @@ pub enum BatchError {
     Encode(#[from] EncodeError),
 }
 
-/// The sequence number `by` after `sequence`: after 2^31-1 comes 0.
+/// Adds `by` to a sequence number, wrapping from 2^31-1 to 0.
 pub fn increment_sequence(sequence: i32, by: i32) -> i32 {
     ((sequence as i64 + by as i64) & i32::MAX as i64) as i32
 }
 
-/// The sequence number `by` before `sequence`: before 0 comes 2^31-1.
+/// Subtracts `by` from a sequence number, wrapping from 0 to 2^31-1.
 pub fn decrement_sequence(sequence: i32, by: i32) -> i32 {
     ((sequence as i64 - by as i64) & i32::MAX as i64) as i32
 }

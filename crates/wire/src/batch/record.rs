@@ -1,4 +1,4 @@
-//! The records of a batch, borrowed.
+//! Zero-copy iteration over the records of a batch.
 
 use alloc::borrow::Cow;
 use alloc::string::String;
@@ -11,7 +11,7 @@ use super::{BatchError, CRC_FROM, HEADER_LEN, NO_SEQUENCE, increment_sequence};
 use crate::codecs::{Codecs, Compression};
 use crate::rope::Rope;
 
-/// The records of a batch as bytes, decompressed.
+/// The decompressed record bytes of a batch.
 #[derive(Clone, Debug)]
 pub struct Records {
     pub(super) header: BatchHeader,
@@ -19,7 +19,8 @@ pub struct Records {
 }
 
 impl Records {
-    /// Takes the first batch off a rope if it lies in one piece, has data that is not compressed, and its CRC is right.
+    /// Fast path: removes the first batch from a rope if it is in a single piece, is an uncompressed data
+    /// batch, and has a valid CRC.
     #[inline(always)]
     pub fn take_plain(rope: &mut Rope, codecs: &dyn Codecs) -> Option<Records> {
         let head = rope.head();
@@ -36,25 +37,22 @@ impl Records {
         Some(Records { header, bytes })
     }
 
-    /// The records, in order.
     #[inline]
     pub fn iter(&self) -> RecordIter<'_> {
         RecordIter::new(&self.header, &self.bytes)
     }
 
-    /// The records that an earlier iterator had not given yet.
+    /// Resumes iteration where an earlier iterator stopped.
     #[inline]
     pub fn iter_from(&self, unread: Unread) -> RecordIter<'_> {
         let rest = &self.bytes[self.bytes.len() - unread.bytes..];
         RecordIter { left: unread.records, ..RecordIter::new(&self.header, rest) }
     }
 
-    /// The header of their batch.
     pub fn header(&self) -> &BatchHeader {
         &self.header
     }
 
-    /// Their bytes.
     pub fn bytes(&self) -> &Bytes {
         &self.bytes
     }
@@ -68,33 +66,27 @@ impl<'a> IntoIterator for &'a Records {
     }
 }
 
-/// A record.
+/// A record that borrows from its batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Record<'a> {
-    /// Its offset.
     pub offset: i64,
-    /// Its timestamp in milliseconds; that of the batch if the leader stamped it.
+    /// Timestamp in milliseconds; the batch's timestamp under `LogAppendTime`.
     pub timestamp: i64,
-    /// What the timestamp means.
     pub timestamp_type: TimestampType,
-    /// Its sequence number, or -1.
+    /// Sequence number, or -1.
     pub sequence: i32,
-    /// Its size, with the length before it.
+    /// Encoded size, including the length prefix.
     pub size_in_bytes: usize,
-    /// Its key.
     pub key: Option<&'a [u8]>,
-    /// Its value; null in a tombstone.
+    /// `None` for a tombstone.
     pub value: Option<&'a [u8]>,
-    /// Its headers.
     pub headers: Headers<'a>,
 }
 
-/// A header of a record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Header<'a> {
-    /// Its key. What is not UTF-8 in it is replaced, as Java does.
+    /// Invalid UTF-8 is replaced, as in Java.
     pub key: Cow<'a, str>,
-    /// Its value.
     pub value: Option<&'a [u8]>,
 }
 
@@ -102,17 +94,16 @@ pub struct Header<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct Headers<'a> {
     count: usize,
-    /// Checked to hold `count` headers and nothing else.
+    /// Validated to contain exactly `count` headers.
     bytes: &'a [u8],
 }
 
 impl Headers<'_> {
-    /// The number of headers left.
+    /// Returns the number of remaining headers.
     pub fn len(&self) -> usize {
         self.count
     }
 
-    /// Whether there are none.
     pub fn is_empty(&self) -> bool {
         self.count == 0
     }
@@ -124,14 +115,14 @@ impl<'a> Iterator for Headers<'a> {
     fn next(&mut self) -> Option<Header<'a>> {
         self.count = self.count.checked_sub(1)?;
         let mut cursor = Cursor { left: self.bytes };
-        let key = cursor.bytes_opt().expect("checked").expect("checked");
-        let value = cursor.bytes_opt().expect("checked");
+        let key = cursor.bytes_opt().expect("headers were validated").expect("header keys are not null");
+        let value = cursor.bytes_opt().expect("headers were validated");
         self.bytes = cursor.left;
         Some(Header { key: String::from_utf8_lossy(key), value })
     }
 }
 
-/// A record as it is written, and the bytes behind it.
+/// The raw fields of a record, and the bytes after it.
 #[derive(Debug, PartialEq, Eq)]
 struct Fields<'a> {
     timestamp_delta: i64,
@@ -143,7 +134,7 @@ struct Fields<'a> {
 }
 
 impl<'a> Fields<'a> {
-    /// A record with a value and without headers, all of whose numbers are small and not negative.
+    /// Fast path for a record with a value and no headers, whose varints are all small and non-negative.
     #[inline(always)]
     fn usual(bytes: &'a [u8]) -> Option<Fields<'a>> {
         let head: &[u8; 9] = bytes.first_chunk()?;
@@ -177,7 +168,7 @@ impl<'a> Fields<'a> {
             return Err(Flaw::NegativeSize);
         };
         let mut body = Cursor { left: cursor.take(len)? };
-        // The attributes of a record: none are defined.
+        // Skip the record's attributes: none are defined.
         body.byte()?;
         Ok(Fields {
             timestamp_delta: body.varlong()?,
@@ -193,33 +184,33 @@ impl<'a> Fields<'a> {
     }
 }
 
-/// What a [`RecordIter`] has still to read.
+/// The position of a [`RecordIter`], from which iteration can resume.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Unread {
     bytes: usize,
     records: i64,
 }
 
-/// Nothing is to come, not even an error.
+/// Marks an exhausted iterator, which yields no further error either.
 const ENDED: i64 = i64::MIN;
 
-/// Iterates the records of a batch; ends after the first error.
+/// Iterates over the records of a batch. Ends after the first error.
 ///
-/// After the last record nothing may be left: Kafka refuses a batch whose count is too low, too.
+/// Bytes after the last record are an error, as Kafka also rejects a batch whose count is too low.
 #[derive(Clone, Debug)]
 pub struct RecordIter<'a> {
     cursor: Cursor<'a>,
-    /// The records still to come; [`ENDED`] once all is over.
+    /// Number of records remaining; [`ENDED`] once the iterator is exhausted.
     left: i64,
     base_offset: i64,
     base_timestamp: i64,
     base_sequence: i32,
-    /// What overrides the records' own timestamps.
+    /// The `LogAppendTime`, which overrides the records' own timestamps.
     append_time: Option<i64>,
 }
 
 impl<'a> RecordIter<'a> {
-    /// The records in `bytes`, which are those of the batch with this header, decompressed.
+    /// Iterates over `bytes`, the decompressed records of the batch with this header.
     #[inline]
     pub fn new(header: &BatchHeader, bytes: &'a [u8]) -> RecordIter<'a> {
         let append_time = match header.timestamp_type() {
@@ -236,7 +227,7 @@ impl<'a> RecordIter<'a> {
         }
     }
 
-    /// Where to go on later: see [`Records::iter_from`].
+    /// Returns the current position, for [`Records::iter_from`].
     #[inline]
     pub fn unread(&self) -> Unread {
         Unread { bytes: self.cursor.left.len(), records: self.left }
@@ -261,7 +252,7 @@ impl<'a> RecordIter<'a> {
             None => TimestampType::CreateTime,
         };
         Ok(Record {
-            // Wrapping, since a hostile base must not panic; whoever appends checks the offsets.
+            // Wrap, since a malicious base offset must not cause a panic. Offsets are validated on append.
             offset: self.base_offset.wrapping_add(offset_delta as i64),
             timestamp: self.append_time.unwrap_or_else(|| self.base_timestamp.wrapping_add(timestamp_delta)),
             timestamp_type,
@@ -297,7 +288,7 @@ impl<'a> Iterator for RecordIter<'a> {
     }
 }
 
-/// What is wrong when no record is to come, once.
+/// Returns the error for an iteration that did not end cleanly, unless it was returned already.
 #[cold]
 fn ended(left: i64) -> Option<BatchError> {
     match left {
@@ -307,7 +298,7 @@ fn ended(left: i64) -> Option<BatchError> {
     }
 }
 
-/// Takes what is left of a record as so many headers, and checks them, so that iterating them cannot fail.
+/// Validates the rest of a record as `count` headers, so that iterating over them cannot fail.
 #[cold]
 #[inline(never)]
 fn headers(bytes: &[u8], count: i32) -> Result<Headers<'_>, Flaw> {
@@ -335,7 +326,7 @@ mod tests {
 
     use super::*;
 
-    /// Numbers around those at which a varint gets longer.
+    /// Generates numbers near the boundaries at which a varint grows.
     fn number() -> impl Strategy<Value = i64> {
         prop_oneof![3 => -1..4i64, 3 => 55..70i64, 1 => 8_180..8_200i64]
     }

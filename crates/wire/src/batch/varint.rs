@@ -4,8 +4,8 @@ use alloc::vec::Vec;
 
 use super::BatchError;
 
-/// What is wrong with a record. One byte, so that the results of the small reads stay in registers: reading a record
-/// takes a few nanoseconds.
+/// A defect in a record. One byte in size, so that the results of small reads stay in registers: reading a
+/// record takes only a few nanoseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Flaw {
     Short,
@@ -30,7 +30,7 @@ impl From<Flaw> for BatchError {
     }
 }
 
-/// The bytes of records that are still to be read.
+/// A read position in record bytes.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Cursor<'a> {
     pub(super) left: &'a [u8],
@@ -59,10 +59,10 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// A varint of at most 32 bits.
+    /// Reads a varint of at most 32 bits.
     #[inline(always)]
     pub(super) fn varint(&mut self) -> Result<i32, Flaw> {
-        // Most have one byte or two.
+        // Most varints have one or two bytes.
         let raw = match *self.left {
             [first, ref rest @ ..] if first < 0x80 => {
                 self.left = rest;
@@ -81,7 +81,7 @@ impl<'a> Cursor<'a> {
         Ok((raw >> 1) as i32 ^ -((raw & 1) as i32))
     }
 
-    /// A varint of at most 64 bits.
+    /// Reads a varint of at most 64 bits.
     #[inline(always)]
     pub(super) fn varlong(&mut self) -> Result<i64, Flaw> {
         let raw = match *self.left {
@@ -102,7 +102,7 @@ impl<'a> Cursor<'a> {
         Ok((raw >> 1) as i64 ^ -((raw & 1) as i64))
     }
 
-    /// A length and so many bytes; null if the length is negative.
+    /// Reads length-prefixed bytes; `None` if the length is negative.
     #[inline(always)]
     pub(super) fn bytes_opt(&mut self) -> Result<Option<&'a [u8]>, Flaw> {
         match usize::try_from(self.varint()?) {
@@ -112,7 +112,8 @@ impl<'a> Cursor<'a> {
     }
 }
 
-// The long ones take and give the bytes by value: were the cursor borrowed here, it could not live in registers.
+// The slow paths take and return the slice by value: borrowing the cursor here would force it out of
+// registers.
 
 #[cold]
 #[inline(never)]
@@ -146,13 +147,13 @@ fn long_varlong(bytes: &[u8]) -> Result<(u64, &[u8]), Flaw> {
     Err(Flaw::Short)
 }
 
-/// The length of what is null: -1.
+/// The encoding of length -1, which means null.
 pub(super) const NULL: u8 = 1;
 
-/// Numbers from zero to below this take two bytes at most.
+/// Non-negative numbers below this take at most two bytes.
 pub(super) const SMALL: usize = 0x2000;
 
-/// The number at a place and the place behind it, if it is [`SMALL`].
+/// Reads the varint at `at` if it is non-negative and below [`SMALL`]. Returns it and the position after it.
 #[inline(always)]
 pub(super) fn small(bytes: &[u8], at: usize) -> Option<(usize, usize)> {
     let first = usize::from(*bytes.get(at)?);
@@ -163,7 +164,7 @@ pub(super) fn small(bytes: &[u8], at: usize) -> Option<(usize, usize)> {
     (first & 1 == 0 && second < 0x80).then_some((((first & 0x7f) >> 1) | (second << 6), at + 2))
 }
 
-/// Up to eight bytes, collected in a register from the last one to the first.
+/// Up to eight bytes, assembled back to front in a register.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Packed {
     bytes: u64,
@@ -171,13 +172,13 @@ pub(super) struct Packed {
 }
 
 impl Packed {
-    /// These bytes behind another one.
+    /// Prepends a byte.
     #[inline(always)]
     pub fn behind_byte(self, byte: u8) -> Packed {
         Packed { bytes: self.bytes << 8 | u64::from(byte), len: self.len + 1 }
     }
 
-    /// These bytes behind a number that is [`SMALL`].
+    /// Prepends the varint of a number below [`SMALL`].
     #[inline(always)]
     pub fn behind(self, small: usize) -> Packed {
         match small {
@@ -198,7 +199,7 @@ fn zigzag(value: i64) -> u64 {
     ((value << 1) ^ (value >> 63)) as u64
 }
 
-/// The encoded size of a varint or varlong: both encode a value alike.
+/// Returns the encoded size of a varint or varlong, which is the same for equal values.
 #[inline(always)]
 pub(super) fn size(value: i64) -> usize {
     match zigzag(value) {

@@ -1,9 +1,10 @@
-//! The encoding below the messages: Kafka's primitive types, strings, arrays and tagged fields.
+//! Encoding of Kafka's primitive types, strings, arrays and tagged fields, on which messages are built.
 //!
-//! [`Reader`] decodes from a rope and borrows what lies inside one piece; [`Writer`] encodes in one pass and shares
-//! large records as pieces of their own. Both take whether the version is flexible (KIP-482: compact lengths and
-//! tagged fields) as an argument. A reader never panics and never reserves more memory than the bytes that are
-//! left can justify; the generated messages in [`crate::messages`] and [`crate::records`] are built on them.
+//! [`Reader`] decodes from a rope and borrows data that is contained in one piece; [`Writer`] encodes in one
+//! pass and shares large records instead of copying them. Both take as an argument whether the version is
+//! flexible (KIP-482: compact lengths and tagged fields). A reader never panics and never reserves more
+//! memory than the remaining bytes justify. The generated code in [`crate::messages`] and [`crate::records`]
+//! uses both.
 
 mod error;
 mod reader;
@@ -27,26 +28,25 @@ pub trait Message<'a>: Sized {
     /// The first flexible version; `i16::MAX` if there is none.
     const FLEXIBLE_FROM: i16;
 
-    /// Decodes the message at `version`. What follows it stays in the reader: see [`Reader::finish`].
+    /// Decodes the message at `version`. Trailing bytes stay in the reader: see [`Reader::finish`].
     fn decode(r: &mut Reader<'a>, version: i16) -> Result<Self, DecodeError>;
 
-    /// Appends the message at `version`. After an error, what the writer holds is worthless.
+    /// Appends the message at `version`. After an error, the writer's content is invalid.
     fn encode(&self, w: &mut Writer, version: i16) -> Result<(), EncodeError>;
 }
 
-/// A request.
+/// A request message, with its API key and response type.
 pub trait Request<'a>: Message<'a> {
-    /// Its API.
     const KEY: ApiKey;
-    /// What answers it.
     type Response<'r>: Message<'r>;
 }
 
-/// A record of the metadata log or of a coordinator, or another part of a log: it owns its data.
+/// A versioned structure that owns its data: a metadata or coordinator record, or another structure stored
+/// with a log.
 pub trait Record: Sized {
     /// Kafka's name, such as `PartitionRecord`.
     const NAME: &'static str;
-    /// The number by which its family knows it; -1 if it belongs to none.
+    /// The record's type id within its family; -1 if it has none.
     const KEY: i16;
     /// The oldest version.
     const MIN_VERSION: i16;
@@ -55,9 +55,9 @@ pub trait Record: Sized {
     /// The first flexible version; `i16::MAX` if there is none.
     const FLEXIBLE_FROM: i16;
 
-    /// Decodes the record at `version`. What follows it stays in the reader: see [`Reader::finish`].
+    /// Decodes the record at `version`. Trailing bytes stay in the reader: see [`Reader::finish`].
     fn decode(r: &mut Reader<'_>, version: i16) -> Result<Self, DecodeError>;
 
-    /// Appends the record at `version`. After an error, what the writer holds is worthless.
+    /// Appends the record at `version`. After an error, the writer's content is invalid.
     fn encode(&self, w: &mut Writer, version: i16) -> Result<(), EncodeError>;
 }

@@ -1,4 +1,4 @@
-//! Decoding from a rope, with bounds.
+//! Bounds-checked decoding from a rope.
 
 use alloc::borrow::Cow;
 use alloc::string::String;
@@ -10,25 +10,25 @@ use super::error::{DecodeError, DecodeReason};
 use crate::rope::Rope;
 use crate::uuid::Uuid;
 
-/// Decodes from a rope, or from a slice. What lies inside one piece is borrowed from it.
+/// Decodes from a rope or a slice, borrowing data that is contained in one piece.
 #[derive(Clone, Debug)]
 pub struct Reader<'a> {
-    /// What is left of the current piece.
+    /// Unread part of the current piece.
     cur: &'a [u8],
-    /// The current piece, to share bytes from; absent when decoding from a slice.
+    /// The current piece, from which bytes can be shared; `None` when decoding from a slice.
     piece: Option<&'a Bytes>,
-    /// The pieces after it.
+    /// The pieces after the current one.
     next: &'a [Bytes],
     /// The position of the end of the current piece in the input.
     cur_end: usize,
     /// The length of the input.
     len: usize,
-    /// What is being decoded.
+    /// Name of the message being decoded, for errors.
     what: &'static str,
 }
 
 impl<'a> Reader<'a> {
-    /// Reads a rope from its beginning.
+    /// Creates a reader at the start of a rope.
     #[inline]
     pub fn new(rope: &'a Rope) -> Reader<'a> {
         match rope.pieces().split_first() {
@@ -44,7 +44,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Reads a slice. Records read from it are copied, since there is nothing to share.
+    /// Creates a reader over a slice. Records read from it are copied, since a slice cannot be shared.
     #[inline]
     pub fn from_slice(bytes: &'a [u8]) -> Reader<'a> {
         Reader { cur: bytes, piece: None, next: &[], cur_end: bytes.len(), len: bytes.len(), what: "bytes" }
@@ -56,26 +56,25 @@ impl<'a> Reader<'a> {
         self.cur_end - self.cur.len()
     }
 
-    /// The number of bytes left.
     #[inline]
     pub fn remaining(&self) -> usize {
         self.len - self.position()
     }
 
-    /// Errors from now on say that `what` was being decoded.
+    /// Sets the name that subsequent errors report as being decoded.
     #[inline]
     pub fn begin(&mut self, what: &'static str) {
         self.what = what;
     }
 
-    /// An error at the current position.
+    /// Builds an error at the current position.
     #[cold]
     #[inline(never)]
     pub fn error(&self, why: DecodeReason) -> DecodeError {
         DecodeError::new(self.what, self.position(), why)
     }
 
-    /// Everything must have been read.
+    /// Fails if any bytes remain.
     #[inline]
     pub fn finish(&self) -> Result<(), DecodeError> {
         match self.remaining() {
@@ -84,7 +83,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// `version` must lie within `min` and `max`.
+    /// Fails unless `version` is between `min` and `max`, inclusive.
     #[inline]
     pub fn check_version(&self, version: i16, min: i16, max: i16) -> Result<(), DecodeError> {
         if version < min || version > max {
@@ -99,7 +98,7 @@ impl<'a> Reader<'a> {
         self.error(DecodeReason::Truncated { wanted, left: self.remaining() })
     }
 
-    /// Makes the next piece the current one, once this one is read.
+    /// Moves to the next piece. The current one must be exhausted.
     #[inline]
     fn advance(&mut self) {
         debug_assert!(self.cur.is_empty());
@@ -111,13 +110,13 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// All that is left, if it lies in one piece.
+    /// Returns all remaining bytes if they are contiguous.
     #[inline]
     pub fn in_one_piece(&self) -> Option<&'a [u8]> {
         self.next.is_empty().then_some(self.cur)
     }
 
-    /// What is left of the current piece: it may be less than all, and nothing between two pieces.
+    /// Returns the rest of the current piece, which is empty at a piece boundary.
     #[inline]
     pub(crate) fn here(&self) -> &'a [u8] {
         self.cur
@@ -145,7 +144,7 @@ impl<'a> Reader<'a> {
         Ok(out)
     }
 
-    /// Fills `out`, which is known to be left.
+    /// Fills `out`. The caller has checked that enough bytes remain.
     fn copy_across(&mut self, out: &mut [u8]) {
         let mut done = 0;
         while done < out.len() {
@@ -160,7 +159,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// `len` bytes: borrowed if they lie in one piece.
+    /// Reads `len` bytes, which are borrowed if they are contiguous.
     #[inline]
     pub fn take(&mut self, len: usize) -> Result<Cow<'a, [u8]>, DecodeError> {
         match self.cur.split_at_checked(len) {
@@ -190,7 +189,7 @@ impl<'a> Reader<'a> {
         Ok(Cow::Owned(out))
     }
 
-    /// `len` bytes as a rope that shares the input's pieces.
+    /// Reads `len` bytes as a rope that shares the input's pieces.
     #[inline(always)]
     pub fn take_rope(&mut self, len: usize) -> Result<Rope, DecodeError> {
         if len == 0 {
@@ -202,7 +201,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// `len` bytes, if they lie in one piece that can be shared.
+    /// Reads `len` bytes if they are within one shareable piece.
     #[inline(always)]
     fn take_piece(&mut self, len: usize) -> Option<Bytes> {
         if self.cur.is_empty() {
@@ -240,7 +239,7 @@ impl<'a> Reader<'a> {
             self.cur = rest;
             left -= take;
         }
-        // Records are pieces of their own: what follows them begins the next one.
+        // Records are usually separate pieces, so the following field starts in the next one.
         if self.cur.is_empty() {
             self.advance();
         }
@@ -280,7 +279,6 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// One byte.
     #[inline]
     pub fn u8(&mut self) -> Result<u8, DecodeError> {
         Ok(self.fixed::<1>()?[0])
@@ -292,7 +290,7 @@ impl<'a> Reader<'a> {
         Ok(self.fixed::<1>()?[0] as i8)
     }
 
-    /// `bool`: everything but zero is true.
+    /// `bool`: any non-zero byte is true.
     #[inline]
     pub fn bool(&mut self) -> Result<bool, DecodeError> {
         Ok(self.fixed::<1>()?[0] != 0)
@@ -368,20 +366,21 @@ impl<'a> Reader<'a> {
         Err(self.error(DecodeReason::Varint))
     }
 
-    /// The length of a string, or none if it is null.
+    /// Reads the length of a string; `None` for null.
     #[inline]
     fn string_len(&mut self, flexible: bool) -> Result<Option<usize>, DecodeError> {
         if !flexible {
             return Ok(usize::try_from(self.i16()?).ok());
         }
         match (self.uvarint()? as usize).checked_sub(1) {
-            // As Kafka has it: a string that comes in can be written again, into whatever holds strings.
+            // As in Kafka, reject long strings, so that any decoded string can be encoded again in any
+            // format.
             Some(len) if len > i16::MAX as usize => Err(self.error(DecodeReason::Value(len as i64))),
             len => Ok(len),
         }
     }
 
-    /// The length of bytes, records or an array, or none if it is null.
+    /// Reads the length of bytes, records or an array; `None` for null.
     #[inline]
     fn long_len(&mut self, flexible: bool) -> Result<Option<usize>, DecodeError> {
         if flexible {
@@ -429,12 +428,12 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// `string`, to keep.
+    /// An owned `string`.
     pub fn string_owned(&mut self, flexible: bool) -> Result<String, DecodeError> {
         Ok(self.string(flexible)?.into_owned())
     }
 
-    /// A nullable `string`, to keep.
+    /// An owned nullable `string`.
     pub fn string_owned_opt(&mut self, flexible: bool) -> Result<Option<String>, DecodeError> {
         Ok(self.string_opt(flexible)?.map(Cow::into_owned))
     }
@@ -457,12 +456,12 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// `bytes`, to keep.
+    /// Owned `bytes`.
     pub fn bytes_owned(&mut self, flexible: bool) -> Result<Vec<u8>, DecodeError> {
         Ok(self.bytes(flexible)?.into_owned())
     }
 
-    /// Nullable `bytes`, to keep.
+    /// Owned nullable `bytes`.
     pub fn bytes_owned_opt(&mut self, flexible: bool) -> Result<Option<Vec<u8>>, DecodeError> {
         Ok(self.bytes_opt(flexible)?.map(Cow::into_owned))
     }
@@ -476,11 +475,11 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Compact `records` that are not null. `None`: they are, or cannot be read.
+    /// Fast path for compact, non-null `records`. Returns `None` if they are null or malformed.
     #[inline(always)]
     pub(crate) fn usual_records(&mut self) -> Option<Rope> {
         let len = match self.cur {
-            // The length of a usual batch.
+            // A typical batch has a two-byte length.
             [low @ 0x80..=0xff, high @ 1..0x80, rest @ ..] => {
                 self.cur = rest;
                 (usize::from(low & 0x7f) | usize::from(*high) << 7) - 1
@@ -490,7 +489,7 @@ impl<'a> Reader<'a> {
         self.take_rope(len).ok()
     }
 
-    /// The next `N` bytes, where they lie. `None`: they do not lie in the current piece.
+    /// Borrows the next `N` bytes. Returns `None` if they are not all in the current piece.
     #[inline(always)]
     pub(crate) fn in_place<const N: usize>(&mut self) -> Option<&'a [u8; N]> {
         let (head, rest) = self.cur.split_first_chunk()?;
@@ -498,9 +497,9 @@ impl<'a> Reader<'a> {
         Some(head)
     }
 
-    /// The number of elements of an array, of which each takes at least `smallest` bytes; none if it is null.
+    /// Reads the length of an array whose elements take at least `min_size` bytes each; `None` for null.
     ///
-    /// A number that the bytes left cannot hold is an error.
+    /// Fails if the remaining bytes cannot hold that many elements.
     #[inline]
     pub fn array_len(&mut self, flexible: bool, smallest: usize) -> Result<Option<usize>, DecodeError> {
         let Some(announced) = self.long_len(flexible)? else { return Ok(None) };
@@ -510,14 +509,14 @@ impl<'a> Reader<'a> {
         Ok(Some(announced))
     }
 
-    /// For how many elements memory may be reserved before they are read: as much as twice the bytes left. Elements
-    /// can be far larger in memory than on the wire, so the check of [`Reader::array_len`] alone is not enough.
+    /// Returns how many elements may be preallocated: at most twice the remaining bytes in memory. Elements
+    /// can be far larger in memory than on the wire, so the check in [`Reader::array_len`] is not enough.
     #[inline]
     fn reservation<T>(&self) -> usize {
         2 * self.remaining() / size_of::<T>().max(1) + 4
     }
 
-    /// An array, each element of which takes at least `smallest` bytes and is read by `read`.
+    /// Reads an array with `read`. Each element takes at least `min_size` bytes.
     #[inline]
     pub fn array<T>(
         &mut self,
@@ -531,7 +530,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// A nullable array, each element of which takes at least `smallest` bytes and is read by `read`.
+    /// Reads a nullable array with `read`. Each element takes at least `min_size` bytes.
     #[inline]
     pub fn array_opt<T>(
         &mut self,
@@ -547,7 +546,7 @@ impl<'a> Reader<'a> {
         Ok(Some(all))
     }
 
-    /// The tag of the next tagged field, and the position at which its data must end.
+    /// Reads a tagged field's header. Returns the tag and the position at which its data ends.
     pub fn tag(&mut self) -> Result<(u32, usize), DecodeError> {
         let tag = self.uvarint()?;
         let size = self.uvarint()? as usize;
@@ -557,12 +556,12 @@ impl<'a> Reader<'a> {
         Ok((tag, self.position() + size))
     }
 
-    /// Skips the data of a tagged field that the reader does not know, up to its end.
+    /// Skips the data of an unknown tagged field, up to position `end`.
     pub fn skip_to(&mut self, end: usize) -> Result<(), DecodeError> {
         self.skip(end - self.position())
     }
 
-    /// The data of a tagged field must end here.
+    /// Checks that a tagged field's data ended at position `end`.
     #[inline]
     pub fn tag_end(&mut self, end: usize) -> Result<(), DecodeError> {
         if self.position() != end {
@@ -571,7 +570,7 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// Skips the tagged fields of a structure that knows none.
+    /// Skips the tagged fields of a structure that defines none.
     #[inline]
     pub fn skip_tags(&mut self) -> Result<(), DecodeError> {
         match self.uvarint()? {

@@ -1,4 +1,4 @@
-//! Encoding in one pass.
+//! Single-pass encoding.
 
 use alloc::vec::Vec;
 
@@ -9,35 +9,33 @@ use super::error::EncodeError;
 use crate::rope::Rope;
 use crate::uuid::Uuid;
 
-/// Records of at least so many bytes become pieces of their own; smaller ones are copied, which is cheaper.
+/// Records of at least this many bytes are shared as separate pieces. Smaller ones are cheaper to copy.
 pub(crate) const SHARE_FROM: usize = 256;
 
-/// Encodes into one growing buffer; large records are shared, as pieces between its parts.
+/// Encodes into one growing buffer. Large records are not copied, but spliced in as shared pieces.
 ///
-/// The first error is kept and comes out of [`Writer::check`] or [`Writer::finish`], so that encoding is a straight
-/// line.
+/// The first error is stored and returned by [`Writer::check`] or [`Writer::finish`], so that the encoding
+/// methods need not return a `Result`.
 #[derive(Debug, Default)]
 pub struct Writer {
     buf: Vec<u8>,
-    /// The ropes that go between the bytes of the buffer, each before the byte with that index.
+    /// Shared ropes, each with the index in `buf` at which it is inserted.
     shared: Vec<(usize, Rope)>,
     shared_len: usize,
     error: Option<EncodeError>,
 }
 
 impl Writer {
-    /// An empty writer.
     pub fn new() -> Writer {
         Writer::default()
     }
 
-    /// An empty writer with room for `capacity` bytes.
     #[inline]
     pub fn with_capacity(capacity: usize) -> Writer {
         Writer { buf: Vec::with_capacity(capacity), ..Writer::default() }
     }
 
-    /// An empty writer in the room of a buffer that was used before; [`Writer::into_bytes`] gives it back.
+    /// Creates an empty writer that reuses the allocation of `buffer`; [`Writer::into_bytes`] returns it.
     #[inline]
     pub fn reusing(mut buffer: Vec<u8>) -> Writer {
         buffer.clear();
@@ -49,12 +47,11 @@ impl Writer {
         self.buf.len() + self.shared_len
     }
 
-    /// Whether nothing was written.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// Notes an error; the first one stays.
+    /// Stores an error, unless there already is one.
     #[cold]
     #[inline(never)]
     pub fn fail(&mut self, error: EncodeError) {
@@ -63,21 +60,21 @@ impl Writer {
         }
     }
 
-    /// Notes that `field` is set and `version` lacks it.
+    /// Stores the error that `field` is set but `version` lacks it.
     #[cold]
     #[inline(never)]
     pub fn fail_field(&mut self, field: &'static str, version: i16) {
         self.fail(EncodeError::Field { field, version });
     }
 
-    /// Notes that `field` is null and `version` does not allow that.
+    /// Stores the error that `field` is null but `version` does not allow that.
     #[cold]
     #[inline(never)]
     pub fn fail_null(&mut self, field: &'static str, version: i16) {
         self.fail(EncodeError::Null { field, version });
     }
 
-    /// `version` must lie within `min` and `max`.
+    /// Fails unless `version` is between `min` and `max`, inclusive.
     #[inline]
     pub fn check_version(
         &mut self,
@@ -92,7 +89,7 @@ impl Writer {
         Ok(())
     }
 
-    /// The first error, if there was one.
+    /// Returns the stored error, if there is one.
     #[inline]
     pub fn check(&mut self) -> Result<(), EncodeError> {
         match self.error.take() {
@@ -101,7 +98,7 @@ impl Writer {
         }
     }
 
-    /// What was written.
+    /// Returns the encoded bytes, or the stored error.
     #[inline]
     pub fn finish(mut self) -> Result<Rope, EncodeError> {
         self.check()?;
@@ -124,7 +121,7 @@ impl Writer {
         rope
     }
 
-    /// What was written, in one piece.
+    /// Like `finish`, but returns one contiguous buffer.
     pub fn into_bytes(mut self) -> Result<Vec<u8>, EncodeError> {
         self.check()?;
         if self.shared.is_empty() {
@@ -133,13 +130,13 @@ impl Writer {
         Ok(self.finish()?.to_bytes().into())
     }
 
-    /// Room for the frame's size, which [`Writer::finish_frame`] fills in. Comes first.
+    /// Reserves the frame's size prefix, which [`Writer::finish_frame`] fills in. Must be called first.
     pub(crate) fn begin_frame(&mut self) {
         debug_assert!(self.is_empty());
         self.buf.extend_from_slice(&[0; 4]);
     }
 
-    /// What was written, with its size in the four bytes before it.
+    /// Fills in the 4-byte size prefix and returns the frame.
     pub(crate) fn finish_frame(mut self) -> Result<Rope, EncodeError> {
         let len = self.len() - 4;
         match i32::try_from(len) {
@@ -149,13 +146,12 @@ impl Writer {
         self.finish()
     }
 
-    /// Bytes, as they are.
+    /// Appends bytes without a length.
     #[inline]
     pub fn raw(&mut self, bytes: &[u8]) {
         self.buf.extend_from_slice(bytes);
     }
 
-    /// One byte.
     #[inline]
     pub fn u8(&mut self, value: u8) {
         self.buf.push(value);
@@ -245,7 +241,7 @@ impl Writer {
         }
     }
 
-    /// The length of bytes, records or an array.
+    /// Writes the length of bytes, records or an array.
     #[inline]
     pub fn long_len(&mut self, flexible: bool, len: usize) {
         if len >= i32::MAX as usize {
@@ -257,7 +253,7 @@ impl Writer {
         }
     }
 
-    /// The length of null bytes, records or a null array.
+    /// Writes the length that marks bytes, records or an array as null.
     #[inline]
     pub fn long_null(&mut self, flexible: bool) {
         if flexible {
@@ -312,7 +308,7 @@ impl Writer {
         }
     }
 
-    /// The bytes of a rope: copied if they are few, shared otherwise.
+    /// Appends a rope: copied if it is small, shared otherwise.
     pub fn rope(&mut self, value: &Rope) {
         if value.len() < SHARE_FROM {
             for piece in value.pieces() {
@@ -324,16 +320,17 @@ impl Writer {
         }
     }
 
-    /// Begins a tagged field whose size is not known yet; [`Writer::end_tag`] inserts it.
+    /// Starts a tagged field of unknown size. Returns the start position for [`Writer::end_tag`], which
+    /// inserts the size.
     #[inline]
     pub fn begin_tag(&mut self, tag: u32) -> usize {
         self.uvarint(tag);
-        // One byte for the size, which is nearly always enough.
+        // Reserve one byte for the size, which is nearly always enough.
         self.buf.push(0);
         self.buf.len()
     }
 
-    /// Ends the tagged field whose data began at `start`.
+    /// Ends the tagged field whose data starts at `start`.
     #[inline]
     pub fn end_tag(&mut self, start: usize) {
         let size = self.buf.len() - start;
@@ -344,8 +341,8 @@ impl Writer {
         }
     }
 
-    /// Makes room for a size of more than one byte before `start`. No shared piece lies behind it: tagged fields
-    /// hold no records.
+    /// Inserts a multi-byte size before `start`. No shared piece can follow it, because tagged fields contain
+    /// no records.
     #[cold]
     fn insert_size(&mut self, start: usize, size: usize) {
         debug_assert!(self.shared.last().is_none_or(|(at, _)| *at < start));

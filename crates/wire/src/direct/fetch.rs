@@ -1,4 +1,4 @@
-//! Fetch, version 18: of brokers and of consumers.
+//! Fast path for Fetch version 18, from followers and consumers.
 
 use alloc::vec::Vec;
 
@@ -12,52 +12,45 @@ use crate::codec::Reader;
 use crate::rope::Rope;
 use crate::uuid::Uuid;
 
-/// The version.
 pub const VERSION: i16 = 18;
 
-/// What a request says of itself.
+/// The top-level fields of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Head {
-    /// The follower, or -1.
+    /// The follower's broker id, or -1 for a consumer.
     pub replica_id: i32,
     /// The follower's broker epoch, or -1.
     pub replica_epoch: i64,
-    /// How long it may wait.
     pub max_wait_ms: i32,
-    /// For how many bytes it waits.
     pub min_bytes: i32,
-    /// The most bytes of its answer.
+    /// Maximum size of the response.
     pub max_bytes: i32,
-    /// 1 if only committed transactions are wanted.
+    /// 1 for `read_committed`.
     pub isolation_level: i8,
-    /// The fetch session.
     pub session_id: i32,
-    /// Its epoch.
     pub session_epoch: i32,
 }
 
-/// What is asked of a partition.
+/// One partition in a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Ask {
-    /// Its number.
     pub partition: i32,
-    /// The leader epoch that the fetcher knows, or -1.
+    /// The leader epoch known to the fetcher, or -1.
     pub current_leader_epoch: i32,
-    /// Where to read.
     pub fetch_offset: i64,
-    /// The epoch of the last record that a follower has, or -1.
+    /// Epoch of the follower's last record, or -1.
     pub last_fetched_epoch: i32,
-    /// The first offset of a follower's log, or -1.
+    /// The follower's log start offset, or -1.
     pub log_start_offset: i64,
-    /// The most bytes.
+    /// Maximum bytes to return for this partition.
     pub max_bytes: i32,
 }
 
-/// The bytes of an [`Ask`], with the number of its tagged fields.
+/// Encoded size of a `PartitionRequest`, including its tagged field count.
 const ASK: usize = 33;
-/// The bytes of a request before its topics.
+/// Encoded size of the request fields before the topics.
 const HEAD: usize = 21;
-/// The tagged field that names a follower, with the number of fields before it.
+/// Start of the `ReplicaState` tagged field: field count, tag and size.
 const REPLICA: [u8; 3] = [1, 1, 13];
 
 impl Ask {
@@ -86,18 +79,17 @@ impl Ask {
     }
 }
 
-/// A request that names at most one topic, where it lies.
+/// A borrowed view of a request with at most one topic.
 #[derive(Clone, Copy, Debug)]
 pub struct Request<'a> {
-    /// What it says of itself.
     pub head: Head,
-    /// The topic; zero if none is named.
+    /// Zero if the request has no topic.
     pub topic_id: Uuid,
     asks: &'a [[u8; ASK]],
 }
 
 impl<'a> Request<'a> {
-    /// Reads a request without its header. What follows it is ignored, as the general way does.
+    /// Reads a request body. Trailing bytes are ignored, as on the general path.
     #[inline(always)]
     pub fn read(mut body: &'a [u8]) -> Option<Request<'a>> {
         let head: &[u8; HEAD] = take(&mut body)?;
@@ -113,7 +105,7 @@ impl<'a> Request<'a> {
             }
             _ => return None,
         }
-        // Nothing is forgotten, and no rack is named.
+        // Require no forgotten topics and an empty rack id.
         let mut tags = body.strip_prefix(&[1, 1])?;
         let (mut replica_id, mut replica_epoch) = (-1, -1);
         if tags.first() != Some(&0) {
@@ -138,13 +130,13 @@ impl<'a> Request<'a> {
         Some(Request { head, topic_id, asks })
     }
 
-    /// What it asks, in its order.
+    /// Returns the requested partitions in order.
     pub fn asks(&self) -> impl ExactSizeIterator<Item = Ask> + 'a {
         self.asks.iter().map(Ask::read)
     }
 }
 
-/// A request as a frame, with its size before it. `None` if it names too many partitions.
+/// Encodes a request as a size-prefixed frame. Returns `None` if it has too many partitions.
 pub fn request(
     correlation_id: i32,
     client_id: &str,
@@ -190,43 +182,37 @@ pub fn request(
     Some(Rope::from(Bytes::from(buf)))
 }
 
-/// What an answer says of a partition, without an error.
+/// One partition in a response without errors.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Partition {
-    /// Its number.
     pub index: i32,
-    /// Its high watermark.
     pub high_watermark: i64,
-    /// Its last stable offset.
     pub last_stable_offset: i64,
-    /// The first offset of its log.
     pub log_start_offset: i64,
-    /// Its records.
     pub records: Rope,
 }
 
-/// The bytes of a [`Partition`] before its records.
+/// Encoded size of a [`Partition`] before its records.
 const PARTITION: usize = 35;
-/// The bytes of an answer before its topics, with its header.
+/// Encoded size of a response before its topics, including the header.
 const ANSWER: usize = 4 + 1 + 4 + 2 + 4;
-/// No preferred replica.
+/// The encoding of -1: no preferred read replica.
 const NOBODY: [u8; 4] = [0xff; 4];
 
-/// An answer that names at most one topic, and no error, aborted transaction or preferred replica.
+/// A response with at most one topic and no error, aborted transaction or preferred read replica.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Response {
-    /// The fetch session.
     pub session_id: i32,
-    /// The topic; zero if none is named.
+    /// Zero if the response has no topic.
     pub topic_id: Uuid,
-    /// What it says of its partitions, in its order.
+    /// In response order.
     pub partitions: SmallVec<[Partition; 2]>,
 }
 
 impl Response {
-    /// Reads an answer without its header. Nothing may follow it.
+    /// Reads a response body, which must have no trailing bytes.
     ///
-    /// It is read into an empty answer of the caller, since moving one costs as much as reading it.
+    /// Fills the caller's empty response, since moving one costs as much as reading it.
     pub fn read(&mut self, r: &mut Reader<'_>) -> Option<&mut Response> {
         let head: &[u8; 11] = r.in_place()?;
         self.session_id = i32::from_be_bytes(at(head, 6));
@@ -254,7 +240,7 @@ impl Partition {
     #[inline(always)]
     fn read(r: &mut Reader<'_>) -> Option<Partition> {
         let b: &[u8; PARTITION] = r.in_place()?;
-        // Transactions that were aborted are none, or not told.
+        // The list of aborted transactions must be null or empty.
         if at(b, 4) != [0, 0] || b[30] > 1 || at(b, 31) != NOBODY {
             return None;
         }
@@ -269,7 +255,7 @@ impl Partition {
     }
 }
 
-/// The answer of a session that has nothing to tell, with its size before it.
+/// Encodes a size-prefixed response for a fetch session without changes.
 pub fn empty_response(correlation_id: i32, session_id: i32) -> Rope {
     let mut b = [0; 4 + ANSWER + 2];
     b[3] = ANSWER as u8 + 2;
@@ -279,12 +265,12 @@ pub fn empty_response(correlation_id: i32, session_id: i32) -> Rope {
     Rope::from(Bytes::copy_from_slice(&b))
 }
 
-/// Writes the answer to a request of a correlation id.
+/// Encodes a response, one partition at a time.
 pub struct ResponseWriter(RecordsFrame);
 
 impl ResponseWriter {
-    /// An answer that says something of as many partitions of a topic as there are `lengths`, which are those of their
-    /// records. `None` if these are too many, or none.
+    /// Starts a response for one topic. `lengths` has the size of each partition's records. Returns `None` if
+    /// there are no partitions or too many.
     #[inline(always)]
     pub fn new(
         correlation_id: i32,
@@ -307,8 +293,8 @@ impl ResponseWriter {
         Some(ResponseWriter(frame))
     }
 
-    /// The next partition. `committed` says that the request wants only committed transactions: then it is told that
-    /// none of the records belongs to one that was aborted.
+    /// Appends a partition. `committed` is true for a `read_committed` request, which gets an empty list of
+    /// aborted transactions instead of null.
     #[inline(always)]
     pub fn partition(&mut self, partition: Partition, committed: bool) {
         let mut b = [0; PARTITION];
@@ -321,7 +307,7 @@ impl ResponseWriter {
         self.0.partition(&b, partition.records);
     }
 
-    /// The frame, with its size before it.
+    /// Returns the size-prefixed frame.
     #[inline(always)]
     pub fn finish(self) -> Rope {
         self.0.finish()

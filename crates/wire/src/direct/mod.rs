@@ -1,11 +1,12 @@
-//! Fetch and Produce as they nearly always are, without a message in between.
+//! Fast path for the common forms of Fetch and Produce, which skips building a message struct.
 //!
-//! Nine of ten frames of a busy cluster are a Fetch or a Produce of the latest version that names one topic by its id,
-//! and tells of no error, no transaction and no tagged field. Such a frame is read here where it lies, and written once.
+//! Nine out of ten frames in a busy cluster are a Fetch or Produce of the latest version, with one topic
+//! identified by id and no error, transaction or tagged field. This module reads such frames in place and
+//! writes them in one pass.
 //!
-//! This is a way beside [`crate::messages`], never instead of it: what has another form gives `None`, and the general way
-//! takes it. What has this form gives the same bytes and the same fields on both: `crates/wire/tests/direct.rs` holds them
-//! together.
+//! The fast path complements [`crate::messages`] and never replaces it: any other frame yields `None` and
+//! takes the general path. For frames of this form, both paths produce the same bytes and fields, which
+//! `crates/wire/tests/direct.rs` verifies.
 
 pub mod fetch;
 pub mod produce;
@@ -15,7 +16,7 @@ use alloc::vec::Vec;
 
 use crate::api::ApiKey;
 
-/// The most partitions that a frame names here: the length of an array of so many takes one byte.
+/// Maximum number of partitions in a fast-path frame, so that the array length fits in one byte.
 pub const MOST: usize = 0x7e;
 
 /// Takes the next `N` bytes.
@@ -26,7 +27,7 @@ fn take<'a, const N: usize>(left: &mut &'a [u8]) -> Option<&'a [u8; N]> {
     Some(head)
 }
 
-/// `M` bytes from a fixed place on.
+/// Copies `M` bytes starting at `offset`.
 #[inline(always)]
 fn at<const N: usize, const M: usize>(bytes: &[u8; N], place: usize) -> [u8; M] {
     let mut out = [0; M];
@@ -34,7 +35,7 @@ fn at<const N: usize, const M: usize>(bytes: &[u8; N], place: usize) -> [u8; M] 
     out
 }
 
-/// The bytes of an array of one structure of `N` bytes each: its length byte, then the elements.
+/// Takes a compact array of `N`-byte elements whose length is a single byte.
 #[inline(always)]
 fn elements<'a, const N: usize>(left: &mut &'a [u8]) -> Option<&'a [[u8; N]]> {
     let [count] = *take(left)?;
@@ -44,20 +45,20 @@ fn elements<'a, const N: usize>(left: &mut &'a [u8]) -> Option<&'a [[u8; N]]> {
     Some(all.as_chunks().0)
 }
 
-/// The header of a request, where it lies.
+/// The fields of a request header, read in place.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Skimmed {
     /// Fetch or Produce.
     pub key: ApiKey,
-    /// The latest version.
+    /// Always the API's latest version.
     pub version: i16,
-    /// What the answer will repeat.
     pub correlation_id: i32,
-    /// Where the body begins.
+    /// Position of the body in the frame.
     pub body_at: usize,
 }
 
-/// Reads the header of a Fetch or a Produce of the latest version, whose client has a name in ASCII.
+/// Reads the header of a Fetch or Produce request of the latest version with an ASCII client id. Returns
+/// `None` for any other request.
 #[inline(always)]
 pub fn skim(mut frame: &[u8]) -> Option<Skimmed> {
     let fixed: &[u8; 10] = take(&mut frame)?;
@@ -75,7 +76,7 @@ pub fn skim(mut frame: &[u8]) -> Option<Skimmed> {
     is_usual.then_some(Skimmed { key, version, correlation_id, body_at })
 }
 
-/// What a request begins with: its API, its version, and who asks.
+/// A request header to encode.
 #[derive(Clone, Copy, Debug)]
 struct Header<'a> {
     key: i16,

@@ -1,4 +1,4 @@
-//! Produce, version 13, without a transaction.
+//! Fast path for non-transactional Produce version 13.
 
 use alloc::vec::Vec;
 
@@ -12,36 +12,30 @@ use crate::codec::Reader;
 use crate::rope::Rope;
 use crate::uuid::Uuid;
 
-/// The version.
 pub const VERSION: i16 = 13;
 
-/// The records for a partition.
+/// One partition in a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Part {
-    /// Its number.
     pub index: i32,
-    /// The records.
     pub records: Rope,
 }
 
-/// The bytes of a request before its topic's id.
+/// Encoded size of the request fields before the topic id.
 const HEAD: usize = 8;
 
-/// A request that names one topic.
+/// A request with exactly one topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Request {
-    /// Which acknowledgement is wanted.
     pub acks: i16,
-    /// How long the answer may take.
     pub timeout_ms: i32,
-    /// The topic.
     pub topic_id: Uuid,
-    /// Its partitions, in the request's order.
+    /// In request order.
     pub parts: SmallVec<[Part; 2]>,
 }
 
 impl Request {
-    /// Reads a request without its header. What follows it is ignored, as the general way does.
+    /// Reads a request body. Trailing bytes are ignored, as on the general path.
     #[inline(always)]
     pub fn read(r: &mut Reader<'_>) -> Option<Request> {
         let b: &[u8; HEAD + 17] = r.in_place()?;
@@ -67,8 +61,8 @@ impl Request {
     }
 }
 
-/// A request as a frame, with its size before it; its records are taken out.
-/// `None` if it names too many partitions, or none.
+/// Encodes a request as a size-prefixed frame, moving its records out. Returns `None` if it has no partitions
+/// or too many.
 pub fn request(correlation_id: i32, client_id: &str, request: &mut Request) -> Option<Rope> {
     let count = request.parts.len();
     if !(1..=MOST).contains(&count) || client_id.len() > i16::MAX as usize {
@@ -91,20 +85,18 @@ pub fn request(correlation_id: i32, client_id: &str, request: &mut Request) -> O
     Some(frame.finish())
 }
 
-/// What an answer says of a partition to which records were appended.
+/// The response for a partition whose append succeeded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Appended {
-    /// Its number.
     pub index: i32,
     /// The offset of the first record.
     pub base_offset: i64,
-    /// When the leader appended, if that is the records' timestamp; else -1.
+    /// The append time under `LogAppendTime`; otherwise -1.
     pub log_append_time_ms: i64,
-    /// The first offset of its log.
     pub log_start_offset: i64,
 }
 
-/// The bytes of an [`Appended`]: behind its fields stand no record errors, no message and no tagged field.
+/// Encoded size of a `PartitionResponse` without record errors, error message or tagged fields.
 const APPENDED: usize = 33;
 const NO_ERROR: [u8; 3] = [1, 0, 0];
 
@@ -131,16 +123,15 @@ impl Appended {
     }
 }
 
-/// An answer that names one topic, no error, and no time to wait, where it lies.
+/// A borrowed view of a response with one topic, no error and no throttle time.
 #[derive(Clone, Copy, Debug)]
 pub struct Response<'a> {
-    /// The topic.
     pub topic_id: Uuid,
     appended: &'a [[u8; APPENDED]],
 }
 
 impl<'a> Response<'a> {
-    /// Reads an answer without its header. Nothing may follow it.
+    /// Reads a response body, which must have no trailing bytes.
     pub fn read(mut body: &'a [u8]) -> Option<Response<'a>> {
         let topic: &[u8; 17] = take(&mut body)?;
         if topic[0] != 2 {
@@ -154,13 +145,13 @@ impl<'a> Response<'a> {
         Some(Response { topic_id: Uuid(at(topic, 1)), appended })
     }
 
-    /// What it says of partitions, in its order.
+    /// Returns the partitions in response order.
     pub fn appended(&self) -> impl ExactSizeIterator<Item = Appended> + 'a {
         self.appended.iter().map(Appended::read)
     }
 }
 
-/// An answer as a frame, with its size before it. `None` if it names too many partitions, or none.
+/// Encodes a response as a size-prefixed frame. Returns `None` if it has no partitions or too many.
 pub fn response(
     correlation_id: i32,
     topic_id: Uuid,
@@ -177,7 +168,7 @@ pub fn response(
     buf.extend_from_slice(&[0, 2]);
     buf.extend_from_slice(&topic_id.0);
     buf.push(count as u8 + 1);
-    appended.for_each(|appended| buf.extend_from_slice(&appended.to_bytes()));
+    appended.for_each(|partition| buf.extend_from_slice(&partition.to_bytes()));
     buf.extend_from_slice(&[0; 6]);
     Some(Rope::from(Bytes::from(buf)))
 }

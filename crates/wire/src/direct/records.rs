@@ -1,4 +1,4 @@
-//! Frames with the records of partitions of one topic in them.
+//! Writer for frames that carry records for partitions of one topic.
 
 use alloc::vec::Vec;
 
@@ -7,28 +7,28 @@ use bytes::Bytes;
 use crate::codec::SHARE_FROM;
 use crate::rope::Rope;
 
-/// Writes a frame with records: large ones are shared, as pieces between the others.
+/// Writes a frame that contains records. Large records are shared as separate pieces.
 ///
-/// Behind the records of a partition stands the number of its tagged fields, and behind the last partition that of the
-/// topic's and of the message's. There are none: these zeros are written with what follows them.
+/// Each partition's records are followed by its tagged field count, and the last partition by the counts of
+/// the topic and the message. All are zero, and are written together with whatever follows them.
 pub(super) struct RecordsFrame {
-    /// What lies before `buf`.
+    /// The finished pieces before `buf`.
     pieces: Vec<Bytes>,
-    /// Of the whole frame, with its size before it.
+    /// Length of the whole frame, including its size prefix.
     len: usize,
     buf: Vec<u8>,
-    /// A partition was written, and its zero was not.
+    /// True if the last partition's tagged field count is not written yet.
     owes_zero: bool,
 }
 
 const ZEROS: &[u8] = &[0; 3];
 
 impl RecordsFrame {
-    /// A frame that begins with `head` bytes, and has `each` before the records of every partition. `None` if it would be
-    /// too large for a frame.
+    /// Starts a frame with `head` bytes before the partitions and `per_partition` bytes before each
+    /// partition's records. Returns `None` if the frame would be too large.
     #[inline(always)]
     pub fn new(head: usize, each: usize, lengths: impl Iterator<Item = usize>) -> Option<RecordsFrame> {
-        // All of the frame, and what of it comes before the first records that are shared.
+        // The total size, and the size of the part before the first shared records.
         let (mut size, mut first, mut shared) = (head, head, 0);
         for len in lengths {
             let before = each + uvarint_size(len + 1);
@@ -45,17 +45,18 @@ impl RecordsFrame {
         Some(RecordsFrame { pieces, len: 4 + size, buf, owes_zero: false })
     }
 
-    /// What is written next.
+    /// Returns the buffer to append to.
     pub fn buf(&mut self) -> &mut Vec<u8> {
         &mut self.buf
     }
 
-    /// A partition: its other fields, then its records.
+    /// Appends a partition: its encoded fields, then its records.
     #[inline(always)]
     pub fn partition(&mut self, fields: &[u8], records: Rope) {
         let is_shared = records.len() >= SHARE_FROM;
         if self.buf.capacity() == 0 {
-            // Behind shared records: exactly what comes before the next ones, or to the end.
+            // After shared records, allocate exactly enough to reach the next records, or the end of the
+            // frame.
             let size = 1 + fields.len() + uvarint_size(records.len() + 1);
             self.buf = Vec::with_capacity(if is_shared { size } else { size + records.len() + ZEROS.len() });
         }
@@ -72,7 +73,7 @@ impl RecordsFrame {
         }
     }
 
-    /// The frame.
+    /// Returns the finished frame.
     #[inline(always)]
     pub fn finish(mut self) -> Rope {
         if self.buf.is_empty() {

@@ -1,7 +1,8 @@
 //! Messages and records as JSON, as Kafka's generated `…JsonConverter` classes print them.
 //!
-//! Fields come in the order of the schema under their names with a small first letter; a tagged field is there only if
-//! it differs from its default; bytes are base64. For dumps and comments, not for any fast path.
+//! Fields appear in schema order, with the first letter of their name in lower case. A tagged field appears
+//! only if it differs from its default, and bytes are base64. Meant for dumps and comments, not for hot
+//! paths.
 
 use alloc::borrow::Cow;
 use alloc::format;
@@ -13,10 +14,11 @@ use super::{Field, Schema, Type};
 use crate::codec::{DecodeError, DecodeReason, Reader};
 use crate::uuid::Uuid;
 
-/// What may be printed in place of a field of bytes: given the field's name and content, JSON or nothing.
+/// Overrides how a bytes field is printed. Takes the field's name and content, and returns JSON, or `None`
+/// for base64.
 pub type Instead<'a> = &'a mut dyn FnMut(&str, &[u8]) -> Option<String>;
 
-/// Decodes a message at a version and prints it. What follows it in the reader is left.
+/// Decodes a message at `version` and formats it as JSON. Trailing bytes stay in the reader.
 pub fn write(
     schema: &Schema,
     version: i16,
@@ -29,7 +31,7 @@ pub fn write(
     Printer { version, flexible, instead }.structure(schema.fields, reader)
 }
 
-/// A JSON string: with the escapes that Jackson makes.
+/// Quotes a JSON string with the same escapes as Jackson.
 pub fn quote(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + 2);
     out.push('"');
@@ -42,7 +44,7 @@ pub fn quote(text: &str) -> String {
             '\t' => out.push_str("\\t"),
             '\u{8}' => out.push_str("\\b"),
             '\u{c}' => out.push_str("\\f"),
-            c if c < ' ' => write!(out, "\\u{:04X}", c as u32).expect("writing to a string"),
+            c if c < ' ' => write!(out, "\\u{:04X}", c as u32).expect("writing to a String cannot fail"),
             c => out.push(c),
         }
     }
@@ -50,7 +52,7 @@ pub fn quote(text: &str) -> String {
     out
 }
 
-/// A double as Java prints it: `2048.0`, `1.0E10`.
+/// Formats a double as Java does: `2048.0`, `1.0E10`.
 pub fn java_double(value: f64) -> String {
     if value.is_nan() {
         return "NaN".into();
@@ -107,7 +109,7 @@ impl Printer<'_> {
                 let (first, rest) = field.name.split_at(1);
                 let comma = if out.len() > 1 { "," } else { "" };
                 write!(out, "{comma}\"{}{rest}\":{value}", first.to_lowercase())
-                    .expect("writing to a string");
+                    .expect("writing to a String cannot fail");
             }
         }
         out.push('}');
@@ -124,7 +126,7 @@ impl Printer<'_> {
         }
     }
 
-    /// The value of a type; nothing if it is null.
+    /// Reads and formats a value of type `ty`. Returns `None` for null.
     fn of_type(
         &mut self,
         field: &Field,
@@ -150,7 +152,7 @@ impl Printer<'_> {
             Type::Struct(fields) => {
                 let nullable = field.nullable.is_some_and(|versions| versions.contains(self.version));
                 if nullable && matches!(field.ty, Type::Struct(_)) {
-                    // A tagged structure is preceded by another kind of byte than one that is not.
+                    // A tagged struct marks its presence with a varint, an untagged one with a signed byte.
                     let absent = if field.tag.is_some() { reader.uvarint()? == 0 } else { reader.i8()? < 0 };
                     if absent {
                         return Ok(None);
@@ -164,7 +166,7 @@ impl Printer<'_> {
                 for i in 0..len {
                     let value = self.of_type(field, element, reader)?;
                     write!(out, "{}{}", if i > 0 { "," } else { "" }, value.as_deref().unwrap_or("null"))
-                        .expect("writing to a string");
+                        .expect("writing to a String cannot fail");
                 }
                 out.push(']');
                 out
@@ -177,7 +179,7 @@ impl Printer<'_> {
     }
 }
 
-/// How a field prints when it has its default.
+/// Returns the JSON of a field's default value.
 fn default_of(field: &Field) -> String {
     match (&field.ty, field.default) {
         (Type::String, "null") | (_, "null") => "null".into(),

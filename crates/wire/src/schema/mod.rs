@@ -1,5 +1,5 @@
-//! The schema of every message and record as data: for dumps, for comments in packet captures, and for generators
-//! of test inputs, which interpret messages instead of knowing them.
+//! The schemas of all messages and records as data, for code that interprets messages at run time: dumps,
+//! comments in packet captures, and generators of test inputs.
 
 pub mod json;
 mod table;
@@ -8,12 +8,10 @@ pub use table::SCHEMAS;
 
 use crate::api::{ApiKey, VersionRange};
 
-/// What a schema describes.
+/// The category of a schema.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
-    /// A request.
     Request,
-    /// A response.
     Response,
     /// A record of the metadata log.
     Metadata,
@@ -23,7 +21,7 @@ pub enum Kind {
     Transaction,
     /// A control record, or the entry of a transaction index.
     Control,
-    /// What travels inside other messages as bytes.
+    /// A structure embedded in other messages as bytes.
     Protocol,
     /// A file or internal topic of the storage layer.
     Storage,
@@ -34,15 +32,13 @@ pub enum Kind {
 pub struct Schema {
     /// Kafka's name, such as `FetchRequest`.
     pub name: &'static str,
-    /// What it describes.
     pub kind: Kind,
-    /// The key of the API or the number of the record; -1 if there is none.
+    /// The API key or record type; -1 if there is none.
     pub key: i16,
-    /// Its versions.
     pub versions: VersionRange,
     /// The first flexible version; `i16::MAX` if there is none.
     pub flexible_from: i16,
-    /// Its fields, in the order of the wire.
+    /// In wire order.
     pub fields: &'static [Field],
 }
 
@@ -51,15 +47,14 @@ pub struct Schema {
 pub struct Field {
     /// Kafka's name, such as `MaxWaitMs`.
     pub name: &'static str,
-    /// Its type.
     pub ty: Type,
-    /// The versions that have it.
+    /// The versions that have the field.
     pub versions: VersionRange,
-    /// The versions in which it may be null.
+    /// The versions in which the field is nullable.
     pub nullable: Option<VersionRange>,
-    /// Its tag; tagged fields come last.
+    /// Set for tagged fields, which come last.
     pub tag: Option<u32>,
-    /// Its value in versions that lack it, as text; empty for that of its type.
+    /// The field's default as text; empty for the default of its type.
     pub default: &'static str,
 }
 
@@ -79,9 +74,7 @@ pub enum Type {
     String,
     Bytes,
     Records,
-    /// A structure of these fields.
     Struct(&'static &'static [Field]),
-    /// An array of this type.
     Array(&'static Type),
 }
 

@@ -1,17 +1,18 @@
-//! [`DueSet`]: what waits for its time.
+//! [`DueSet`]: an ordered set optimized for timer deadlines.
 
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
 
-/// So many keys are kept without an order.
+/// Up to this many keys are kept in an unordered list.
 const FEW: usize = 8;
-/// The longest queue of ascending keys. Removing a key from its middle moves up to half of them.
+/// Maximum length of the queue of ascending keys. Removing a key from its middle moves up to half of them.
 const MAX_QUEUED: usize = 256;
 
-/// A set whose first key is asked for after every input, and whose keys mostly go before their time has come.
+/// A set whose smallest key is queried after every input, and whose keys are mostly removed before they are
+/// due.
 ///
-/// Usually there are a few, and a short list holds them. There may be any number. Timeouts of equal length
-/// arrive in ascending order and go into a queue, and all other keys into a tree.
+/// The usual handful of keys is kept in a short list, but there is no limit. Timeouts of equal length arrive
+/// in ascending order and go into a queue; all other keys go into a tree.
 #[derive(Clone, Debug)]
 pub struct DueSet<K> {
     first: Option<K>,

@@ -1,4 +1,4 @@
-//! [`SortedMap`]: entries in the order of their keys.
+//! [`SortedMap`]: a map backed by a sorted vector.
 
 use alloc::vec::{self, Vec};
 use core::borrow::Borrow;
@@ -17,20 +17,20 @@ pub struct SortedMap<K, V> {
 
 /// The position of the last lookup in a map, which speeds up lookups of ascending keys.
 ///
-/// It is only a hint: results are right even if the map has changed, or is another one.
+/// A cursor is only a hint: results are correct even if the map has changed, or is a different one.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Cursor(usize);
 
-/// How many entries from a cursor on are compared before a binary search.
+/// Number of entries after a cursor that are compared before falling back to binary search.
 const CURSOR_REACH: usize = 4;
 
-/// Goes through the entries of a map.
+/// An iterator over the entries of a map.
 pub struct Iter<'a, K, V>(slice::Iter<'a, (K, V)>);
 
-/// Goes through the entries of a map, whose values can be changed.
+/// An iterator over the entries of a map, with mutable values.
 pub struct IterMut<'a, K, V>(slice::IterMut<'a, (K, V)>);
 
-/// The place of a key in a map, whether it has a value there or not.
+/// A vacant or occupied entry of a map.
 pub struct Entry<'a, K, V> {
     map: &'a mut SortedMap<K, V>,
     key: K,
@@ -95,7 +95,7 @@ impl<K, V> SortedMap<K, V> {
         self.entries.pop()
     }
 
-    /// Keeps the entries for which `keep` is true, and asks it in order.
+    /// Keeps the entries for which `keep` returns true, visiting them in key order.
     pub fn retain(&mut self, mut keep: impl FnMut(&K, &mut V) -> bool) {
         self.entries.retain_mut(|(key, value)| keep(key, value));
     }
@@ -107,7 +107,7 @@ impl<K: Ord, V> SortedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        // Among the ids of a few nodes, going through them takes half of what halving takes.
+        // For a few small keys, such as node ids, a linear scan takes half the time of a binary search.
         if size_of::<K>() <= size_of::<u64>() && self.entries.len() <= 4 {
             let mut places = self.entries.iter().map(|(other, _)| other.borrow()).enumerate();
             return match places.find(|(_, other)| *other >= key) {
@@ -118,13 +118,15 @@ impl<K: Ord, V> SortedMap<K, V> {
         self.entries.binary_search_by(|(other, _)| other.borrow().cmp(key))
     }
 
-    /// As [`find`](Self::find), and at once for a key that belongs behind all others: most maps are filled in order.
+    /// Like [`find`](Self::find), with a fast path for a key greater than all others: most maps are filled in
+    /// order.
     fn find_to_insert(&self, key: &K) -> Result<usize, usize> {
         let behind = self.entries.last().is_none_or(|(last, _)| last < key);
         if behind { Err(self.entries.len()) } else { self.find(key) }
     }
 
-    /// As [`find`](Self::find), but first tries the entries at and just after `cursor`, and leaves it at the result.
+    /// Like [`find`](Self::find), but first tries the entries at and just after `cursor`, and moves it to the
+    /// result.
     #[inline]
     fn find_from(&self, cursor: &mut Cursor, key: &K) -> Option<usize> {
         let mut near = self.entries.iter().enumerate().skip(cursor.0).take(CURSOR_REACH);
@@ -133,13 +135,14 @@ impl<K: Ord, V> SortedMap<K, V> {
         Some(cursor.0)
     }
 
-    /// As [`get`](Self::get), without a search if `key` is that of the last lookup with `cursor` or follows it closely.
+    /// Like [`get`](Self::get), but skips the search if `key` is at or shortly after the last lookup with
+    /// `cursor`.
     #[inline]
     pub fn get_from(&self, cursor: &mut Cursor, key: &K) -> Option<&V> {
         self.find_from(cursor, key).map(|at| &self.entries[at].1)
     }
 
-    /// As [`get_from`](Self::get_from), with a value that can be changed.
+    /// Like [`get_from`](Self::get_from), but returns a mutable reference.
     #[inline]
     pub fn get_mut_from(&mut self, cursor: &mut Cursor, key: &K) -> Option<&mut V> {
         self.find_from(cursor, key).map(|at| &mut self.entries[at].1)
@@ -174,7 +177,7 @@ impl<K: Ord, V> SortedMap<K, V> {
         self.find(key).is_ok()
     }
 
-    /// Gives `key` this value, and gives back the one that it had.
+    /// Inserts a value and returns the previous one.
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
         match self.find_to_insert(&key) {
             Ok(at) => Some(core::mem::replace(&mut self.entries[at].1, value)),
@@ -185,7 +188,7 @@ impl<K: Ord, V> SortedMap<K, V> {
         }
     }
 
-    /// Inserts all entries. An empty map takes the vector itself if its keys ascend.
+    /// Inserts all entries. An empty map reuses the vector if its keys are strictly ascending.
     pub fn append(&mut self, mut entries: Vec<(K, V)>) {
         if self.is_empty() && entries.is_sorted_by(|(first, _), (second, _)| first < second) {
             entries.shrink_to_fit();
@@ -214,7 +217,7 @@ impl<K: Ord, V> SortedMap<K, V> {
         Entry { map: self, key, place }
     }
 
-    /// `entry(key).or_default()` for a key that is nearly always there.
+    /// `entry(key).or_default()`, optimized for a key that is nearly always present.
     #[inline(always)]
     pub fn get_or_default(&mut self, key: K) -> &mut V
     where
@@ -235,7 +238,7 @@ impl<K: Ord, V> SortedMap<K, V> {
         &mut self.entries[at].1
     }
 
-    /// The entries whose keys are in `range`.
+    /// Returns the entries whose keys are in `range`.
     pub fn range<Q: Ord + ?Sized>(&self, range: impl RangeBounds<Q>) -> Iter<'_, K, V>
     where
         K: Borrow<Q>,
@@ -243,7 +246,7 @@ impl<K: Ord, V> SortedMap<K, V> {
         Iter(self.entries[places(&self.entries, |(key, _)| key.borrow(), &range)].iter())
     }
 
-    /// As [`range`](Self::range), with values that can be changed.
+    /// Like [`range`](Self::range), with mutable values.
     pub fn range_mut<Q: Ord + ?Sized>(&mut self, range: impl RangeBounds<Q>) -> IterMut<'_, K, V>
     where
         K: Borrow<Q>,
@@ -302,7 +305,7 @@ impl<K: Ord + Borrow<Q>, Q: Ord + ?Sized, V> Index<&Q> for SortedMap<K, V> {
     type Output = V;
 
     fn index(&self, key: &Q) -> &V {
-        self.get(key).expect("the map has this key")
+        self.get(key).expect("no entry found for key")
     }
 }
 
@@ -361,7 +364,7 @@ impl<K, V> Clone for Iter<'_, K, V> {
     }
 }
 
-/// What makes an iterator over pairs one over keys and values.
+/// Implements the iterator traits for a wrapper around a slice iterator of pairs.
 macro_rules! iterates {
     ($name:ident, $value:ty) => {
         impl<'a, K, V> Iterator for $name<'a, K, V> {

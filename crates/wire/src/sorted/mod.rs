@@ -1,10 +1,9 @@
-//! Ordered maps and sets in plain vectors, for what has few entries: up to some thousands.
+//! Ordered maps and sets backed by plain vectors, for up to a few thousand entries.
 //!
-//! They read like `BTreeMap` and `BTreeSet` of the standard library, and go through their entries in the same order.
-//! What differs is the code that a compiler makes for each pair of types: a B-tree takes 15 KB of it, which was a
-//! quarter of the whole program, and a search in a vector a few hundred bytes. An entry that is put between others
-//! moves those behind it, so a map that grows without end, or from which the first entry is taken again and again, is
-//! better off as a `BTreeMap`.
+//! Their API and iteration order are those of `BTreeMap` and `BTreeSet`. The difference is code size per
+//! instantiation: a B-tree takes 15 KB, which added up to a quarter of the whole program, while a vector
+//! search takes a few hundred bytes. Inserting or removing an entry shifts all later ones, so use a
+//! `BTreeMap` for a map that grows without bound or whose first entry is removed repeatedly.
 
 mod due;
 mod map;
@@ -16,7 +15,7 @@ pub use set::SortedSet;
 
 use core::ops::{Bound, Range, RangeBounds};
 
-/// The places of all entries whose keys are within `range`.
+/// Returns the index range of the entries whose keys are within `range`.
 fn places<T, Q: Ord + ?Sized>(
     entries: &[T],
     key: impl Fn(&T) -> &Q,

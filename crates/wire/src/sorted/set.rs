@@ -1,4 +1,4 @@
-//! [`SortedSet`]: values in order, each once.
+//! [`SortedSet`]: a set backed by a sorted vector.
 
 use alloc::vec::{self, Vec};
 use core::borrow::Borrow;
@@ -48,7 +48,7 @@ impl<K> SortedSet<K> {
         self.keys.pop()
     }
 
-    /// Keeps the values for which `keep` is true, and asks it in order.
+    /// Keeps the values for which `keep` returns true, visiting them in order.
     pub fn retain(&mut self, keep: impl FnMut(&K) -> bool) {
         self.keys.retain(keep);
     }
@@ -63,7 +63,8 @@ impl<K: Ord> SortedSet<K> {
         self.keys.binary_search_by(|other| other.borrow().cmp(key))
     }
 
-    /// As [`find`](Self::find), and at once for a key that belongs behind all others: most sets are filled in order.
+    /// Like [`find`](Self::find), with a fast path for a key greater than all others: most sets are filled in
+    /// order.
     fn find_to_insert(&self, key: &K) -> Result<usize, usize> {
         if self.keys.last().is_none_or(|last| last < key) { Err(self.keys.len()) } else { self.find(key) }
     }
@@ -75,7 +76,7 @@ impl<K: Ord> SortedSet<K> {
         self.find(key).is_ok()
     }
 
-    /// Adds `key`: true if it was not there.
+    /// Adds `key`. Returns true if it was not present.
     pub fn insert(&mut self, key: K) -> bool {
         let place = self.find_to_insert(&key);
         if let Err(at) = place {
@@ -84,7 +85,7 @@ impl<K: Ord> SortedSet<K> {
         place.is_err()
     }
 
-    /// Adds `key`, and gives back the one that was there and equals it.
+    /// Adds `key`, and returns the equal key that it replaces, if any.
     pub fn replace(&mut self, key: K) -> Option<K> {
         match self.find_to_insert(&key) {
             Ok(at) => Some(core::mem::replace(&mut self.keys[at], key)),
@@ -106,14 +107,14 @@ impl<K: Ord> SortedSet<K> {
     where
         K: Borrow<Q>,
     {
-        // A set of one, as many are, needs neither a search nor a move.
+        // Many sets have a single element, which needs neither a search nor a shift.
         if self.keys.last()?.borrow() == key {
             return self.keys.pop();
         }
         self.find(key).ok().map(|at| self.keys.remove(at))
     }
 
-    /// The values in `range`.
+    /// Returns the values in `range`.
     pub fn range<Q: Ord + ?Sized>(&self, range: impl RangeBounds<Q>) -> slice::Iter<'_, K>
     where
         K: Borrow<Q>,

@@ -1,4 +1,4 @@
-//! Whatever is done to them, they hold what the trees of the standard library hold.
+//! Property tests that compare the sorted collections with the standard library's B-trees.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;

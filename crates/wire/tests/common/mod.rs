@@ -1,4 +1,4 @@
-//! What the tests share.
+//! Helpers shared by the integration tests.
 
 pub mod random;
 
@@ -7,7 +7,7 @@ use wire::records::*;
 use wire::schema::{Kind, Schema};
 use wire::{ApiKey, DecodeError, EncodeError, Reader, Record, Rope, Writer};
 
-/// Why a message did not come back.
+/// The reason that a round trip failed.
 #[derive(Debug)]
 #[allow(dead_code, reason = "for the text of a failure")]
 pub enum Failed {

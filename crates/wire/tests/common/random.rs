@@ -1,9 +1,9 @@
-//! Random messages, as canonical bytes, made from the schema tables: for round trips, for other decoders, and for
-//! fuzzing. Canonical: tags ascend, no tagged field has its default, lengths take as few bytes as they can.
+//! Generates random messages from the schema tables, for round trips, other decoders and fuzzing. The
+//! encoding is canonical: tags ascend, no tagged field has its default, and lengths are minimal.
 
 use wire::schema::{Field, Schema, Type};
 
-/// A small generator: the same seed gives the same messages everywhere.
+/// A small portable generator: a seed gives the same messages on every platform.
 pub struct Rng(pub u64);
 
 impl Rng {
@@ -28,7 +28,7 @@ impl Rng {
     }
 }
 
-/// A random message of a schema at `version`.
+/// Encodes a random message of a schema at `version`.
 pub fn message(schema: &Schema, version: i16, rng: &mut Rng) -> Vec<u8> {
     let mut out = Vec::new();
     let mut maker = Maker { version, flexible: version >= schema.flexible_from, rng, depth: 0 };
@@ -52,7 +52,7 @@ pub fn uvarint(mut value: u32, out: &mut Vec<u8>) {
 }
 
 impl Maker<'_> {
-    /// Writes the fields of a structure; whether all have their defaults.
+    /// Writes the fields of a structure. Returns true if all have their default.
     fn fields(&mut self, fields: &[Field], out: &mut Vec<u8>) -> bool {
         let mut all_default = true;
         let mut tagged = Vec::new();
@@ -85,7 +85,7 @@ impl Maker<'_> {
         all_default
     }
 
-    /// Writes a field; whether it has its default.
+    /// Writes a field. Returns true if it has its default.
     fn field(&mut self, field: &Field, out: &mut Vec<u8>) -> bool {
         let nullable = field.nullable.is_some_and(|v| v.contains(self.version));
         let is_struct = matches!(field.ty, Type::Struct(_));
@@ -109,11 +109,11 @@ impl Maker<'_> {
             "0x7fffffff" => 0x7fff_ffff,
             text => text.to_lowercase().parse::<i64>().unwrap_or(0),
         };
-        // What can be null by default, and is not, has no default.
+        // A non-null value differs from a default of null.
         number == Some(default) && field.default != "null"
     }
 
-    /// Writes a value; its number, which for all but numbers is 0 if it is empty.
+    /// Writes a value. Returns it if it is a number; for other types, 0 means empty.
     fn value(&mut self, ty: &Type, out: &mut Vec<u8>) -> Option<i64> {
         let raw = match self.rng.below(4) {
             0 => 0,
@@ -154,7 +154,7 @@ impl Maker<'_> {
                 Some(raw % 1000)
             }
             Type::Uuid => {
-                // Some decoders read the reserved ids as others.
+                // Some decoders map the reserved ids to other values.
                 let bytes: [u8; 16] = if self.rng.chance(4) {
                     [0; 16]
                 } else {
@@ -209,7 +209,8 @@ impl Maker<'_> {
         }
     }
 
-    /// Mostly below `usual`, sometimes up to `most`, so that lengths of two bytes occur.
+    /// Returns a length that is usually below `usual` and sometimes up to `max`, so that two-byte lengths
+    /// occur.
     fn len(&mut self, usual: u64, most: u64) -> usize {
         let most = if self.rng.chance(30) { most } else { usual };
         self.rng.below(most) as usize

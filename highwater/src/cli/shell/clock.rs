@@ -1,5 +1,5 @@
-//! `pace`: virtual time that runs like a clock while somebody types. Only how much time passes depends on a real clock;
-//! what happens in it does not, and a saved session has it as a wait.
+//! `pace`: advances virtual time while the user is at the prompt. Only the amount of time depends on the real
+//! clock. What happens during it stays deterministic, and a saved session records it as a wait.
 
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::sync::{Arc, Mutex};
@@ -12,12 +12,12 @@ use shell::Shell;
 
 use super::{columns, held};
 
-/// How often time passes.
+/// Interval at which virtual time is advanced.
 const TICK: Duration = Duration::from_millis(100);
-/// If the simulator cannot keep up, no more than so many seconds count at once.
+/// Maximum real time credited per tick, in seconds, in case the simulator cannot keep up.
 const MOST: f64 = 0.25;
 
-/// Runs until it is dropped.
+/// The thread that advances time. Stops when dropped.
 pub struct Clock {
     ends: Option<Sender<()>>,
     thread: Option<JoinHandle<()>>,
@@ -25,9 +25,9 @@ pub struct Clock {
 
 #[expect(
     clippy::disallowed_methods,
-    reason = "somebody types on one thread while time passes on another; each tick is a wait in the session"
+    reason = "one thread reads input while another advances time; each tick is recorded as a wait"
 )]
-/// Starts a clock for a session. What happens is printed above the line that is being typed.
+/// Starts the clock of a session. Output is printed above the line that is being edited.
 pub fn start(shell: Arc<Mutex<Shell>>, mut printer: impl ExternalPrinter + Send + 'static) -> Clock {
     let (ends, ended) = mpsc::channel();
     let passed = sim::runner::stopwatch();

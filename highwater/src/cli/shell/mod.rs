@@ -1,4 +1,4 @@
-//! `highwater shell`: the terminal, or the pipe, in front of the lab host.
+//! `highwater shell`: connects a terminal or a pipe to the lab host.
 
 use std::io::{BufRead, IsTerminal, Write};
 use std::path::{Path, PathBuf};
@@ -15,23 +15,22 @@ use super::{import, load, out, refuse};
 
 mod clock;
 
-/// By this, a file is known that an earlier `save` has written.
+/// Identifies a file that was written by an earlier `save`.
 const SAVED: &str = "\"title\": \"A session on the lab host\"";
 
 /// Options of `highwater shell`.
 #[derive(Args, Debug)]
 pub struct ShellArgs {
-    /// A scenario whose cluster, topics and clients the session has; its steps are not played. Or the
-    /// docker-compose.yml of your lab, or the server.properties of every server. Without any: three brokers and a
-    /// controller
+    /// A scenario that defines the cluster, topics and clients (its steps are ignored), your lab's
+    /// docker-compose.yml, or the server.properties of every server [default: three brokers and a controller]
     #[arg(value_name = "FILE")]
     pub files: Vec<PathBuf>,
-    /// The seed; drawn from the operating system and printed unless given
+    /// The seed [default: random, and printed]
     #[arg(long)]
     pub seed: Option<u64>,
 }
 
-/// Runs a session; the exit code of its last command.
+/// Runs a session and returns the exit code of its last command.
 pub fn shell(args: &ShellArgs) -> u8 {
     let seed = args.seed.unwrap_or_else(crate::source::random_seed);
     let shell = match args.files.as_slice() {
@@ -56,17 +55,18 @@ pub fn shell(args: &ShellArgs) -> u8 {
     }
 }
 
-/// Whether a file is that of a real cluster, and no scenario.
+/// True if the file describes a real cluster (compose or properties file) and is not a scenario.
 fn is_of_a_cluster(path: &Path) -> bool {
     let ending = path.extension().unwrap_or_default().to_string_lossy().to_lowercase();
     ["yml", "yaml", "properties"].contains(&ending.as_str())
 }
 
-/// A shell on the cluster of a compose file, or of properties files. What has no counterpart is said.
+/// Creates a shell from a compose file or properties files, and prints the settings that were dropped or
+/// changed.
 fn of_files(files: &[PathBuf], seed: u64) -> Result<Shell, String> {
     if let Some(other) = files.iter().find(|path| path.extension().is_some_and(|ending| ending == "json")) {
         return Err(format!(
-            "error: {}: a scenario stands alone\n  = help: highwater shell {}",
+            "error: {}: a scenario cannot be combined with other files\n  = help: highwater shell {}",
             other.display(),
             sim::text::file_word(other)
         ));
@@ -84,7 +84,7 @@ fn of_files(files: &[PathBuf], seed: u64) -> Result<Shell, String> {
     Ok(Shell::new(Some(document), seed).with_files(aliases, &texts))
 }
 
-/// Lines from a pipe or a file.
+/// Runs lines from a pipe or a file.
 fn script(mut shell: Shell) -> u8 {
     let mut input = std::io::stdin().lock();
     let mut line = Vec::new();
@@ -99,7 +99,7 @@ fn script(mut shell: Shell) -> u8 {
         let reply = shell.line(text.trim_end_matches('\n'));
         if let Some((path, _)) = &reply.edit {
             out::tell(&format!(
-                "  = note: there is no editor in a script; a line is added by: echo broker.id=1 >> {path}"
+                "  = note: no editor is available in a script; append a line with: echo broker.id=1 >> {path}"
             ));
         }
         if show(&reply) || out::closed() {
@@ -110,7 +110,7 @@ fn script(mut shell: Shell) -> u8 {
     shell.status()
 }
 
-/// A person at a terminal.
+/// Runs an interactive session.
 fn terminal(shell: Shell) -> u8 {
     let shell = Arc::new(Mutex::new(shell));
     let config = Config::builder().completion_type(CompletionType::List).auto_add_history(true).build();
@@ -148,14 +148,14 @@ fn terminal(shell: Shell) -> u8 {
     }
 }
 
-/// The session. Whoever held it last and panicked has ended the program.
+/// Locks the session. Poisoning is ignored, since a panic ends the program anyway.
 fn held(shell: &Mutex<Shell>) -> MutexGuard<'_, Shell> {
     shell.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
 }
 
-/// Shows a reply and writes its files; whether it was the last.
+/// Prints a reply and writes its files. Returns true if the shell has exited.
 fn show(reply: &Reply) -> bool {
-    // Kafka's tools print what records hold as it is. A terminal would obey it.
+    // Kafka's tools print record contents verbatim, and a terminal would interpret any escape sequences.
     if std::io::stdout().is_terminal() {
         out::plain(&folded(&columns(&reply.text), out::width()));
     } else {
@@ -169,7 +169,7 @@ fn show(reply: &Reply) -> bool {
     reply.left
 }
 
-/// A text whose notes are broken between words. What a tool has printed stays as it is.
+/// Wraps the shell's notes at word boundaries. Tool output is left unchanged.
 fn folded(text: &str, width: usize) -> String {
     let options = textwrap::Options::new(width.max(20)).subsequent_indent("          ").break_words(false);
     let fold = |line: &str| match line.strip_suffix('\n').unwrap_or(line) {
@@ -179,7 +179,7 @@ fn folded(text: &str, width: usize) -> String {
     text.split_inclusive('\n').map(fold).collect()
 }
 
-/// A text with spaces in the place of tabs, up to the next column that is a multiple of eight.
+/// Expands tabs to spaces, with a tab stop every eight columns.
 pub(super) fn columns(text: &str) -> String {
     let mut spread = String::new();
     let mut column = 0;
@@ -199,21 +199,21 @@ pub(super) fn columns(text: &str) -> String {
     spread
 }
 
-/// Writes a saved session. Only an earlier one is written over.
+/// Writes a saved session. Only an earlier saved session may be overwritten.
 fn write(path: &Path, text: &str) -> Result<(), String> {
     let shown = path.display();
     if path.exists() && !std::fs::read_to_string(path).is_ok_and(|old| old.contains(SAVED)) {
         return Err(format!(
-            "error: {shown} exists and is no saved session\n  = help: save under another name"
+            "error: {shown} exists and is not a saved session\n  = help: save under another name"
         ));
     }
     std::fs::write(path, text).map_err(|error| format!("error: {shown} cannot be written: {error}"))
 }
 
-/// A file of the lab host, as the user's editor leaves it.
+/// Opens a file of the lab host in the user's editor and returns the new contents.
 #[expect(
     clippy::disallowed_methods,
-    reason = "which editor a user likes, and where a copy lies beside those of other sessions, is no part of a run"
+    reason = "the user's editor and the path of the temporary copy do not affect the run"
 )]
 fn edited(path: &str, text: &str) -> Result<String, String> {
     let editor =
@@ -222,18 +222,18 @@ fn edited(path: &str, text: &str) -> Result<String, String> {
     let real = std::env::temp_dir().join(format!("highwater-{}-{name}", std::process::id()));
     let failed =
         |error: std::io::Error| format!("error: {editor} {}: {error}\n  = help: set EDITOR", real.display());
-    // Nobody else's file, and no link to one, is written over.
+    // `create_new` prevents overwriting another user's file or following a link.
     let mut copy = std::fs::File::create_new(&real).map_err(failed)?;
     copy.write_all(text.as_bytes()).map_err(failed)?;
     let mut words = editor.split_whitespace();
     let ended = std::process::Command::new(words.next().unwrap_or("vi")).args(words).arg(&real).status();
     let text = ended.and_then(|_| std::fs::read_to_string(&real));
-    // Whatever became of the editor, nobody needs the copy any more.
+    // Remove the copy even if the editor failed.
     let _ = std::fs::remove_file(&real);
     text.map_err(failed)
 }
 
-/// Completes words by asking the session.
+/// Tab completion, delegated to the session.
 #[derive(Hinter, Highlighter, Validator, Helper)]
 struct Words(Arc<Mutex<Shell>>);
 

@@ -1,35 +1,39 @@
-//! How long replicas were out of the ISR: of a compacted topic they never hear what was forgotten meanwhile.
+//! Tracks how long replicas were out of the ISR, during which they can miss transaction markers that
+//! compaction removes.
 //!
-//! Kafka deletes the marker of a transaction `delete.retention.ms` after the last of its records was compacted away
-//! (`CleanedTransactionMetadata.onControlBatchRead`, and the delete horizon in `Cleaner.cleanInto`), whoever still needs it.
-//! A replica that comes back later still has such records, and takes their transaction for open. So an absence counts up
-//! to the last time that another replica of the partition was cleaned.
+//! Kafka deletes a transaction marker `delete.retention.ms` after the last record of the transaction was
+//! compacted away (`CleanedTransactionMetadata.onControlBatchRead`, and the delete horizon in
+//! `Cleaner.cleanInto`), even if a replica still needs it. A replica that returns later still has those
+//! records and considers their transaction open. An interval therefore counts up to the last time that
+//! another replica of the partition was cleaned.
 
 use broker_core::event::PartitionState;
 use wire::sorted::SortedMap;
 
 use crate::world::SimTime;
 
-/// What a replica may have missed.
+/// The compaction that a replica may have missed.
 #[derive(Clone, Copy, Debug, Default)]
 struct Missed {
-    /// How long it was out when another one was cleaned last, in milliseconds.
+    /// Time that the replica had been out of the ISR when another replica was last cleaned, in milliseconds.
     millis: u64,
-    /// So far that one was cleaned: markers below may be gone, and so what they ended.
+    /// The offset up to which the other replica was cleaned. Markers below it may be gone, along with their
+    /// transactions' records.
     below: i64,
 }
 
-/// Replicas that are out of the ISR, and what others missed.
+/// The replicas that are out of the ISR, and the compaction that returned replicas have missed.
 #[derive(Clone, Debug, Default)]
 pub struct Absence {
-    /// By replica that is out: since when, and what it has missed so far.
+    /// For each replica outside the ISR: the time at which it left, and the compaction that it has missed so
+    /// far.
     out: SortedMap<(String, i32, i32), (SimTime, Missed)>,
-    /// By partition: the most that a replica missed that came back.
+    /// For each partition: the maximum over the replicas that have rejoined the ISR.
     missed: SortedMap<(String, i32), Missed>,
 }
 
 impl Absence {
-    /// A partition's state changed.
+    /// Applies a change of a partition's state.
     pub fn changed(
         &mut self,
         at: SimTime,
@@ -51,7 +55,7 @@ impl Absence {
         }
     }
 
-    /// A broker has compacted its log of a partition below an offset.
+    /// Records that a broker has compacted its log of a partition below an offset.
     pub fn cleaned(&mut self, at: SimTime, topic: &str, partition: i32, broker: i32, below: i64) {
         let of = |replica: i32| (topic.to_owned(), partition, replica);
         for ((.., replica), (since, missed)) in self.out.range_mut(of(i32::MIN)..=of(i32::MAX)) {
@@ -62,8 +66,9 @@ impl Absence {
         }
     }
 
-    /// The longest that a replica of a partition was out of the ISR while others were cleaned, in milliseconds; `None` if
-    /// none was that came back, or what is at `offset` was not cleaned meanwhile.
+    /// Returns the longest time, in milliseconds, that a replica was out of the ISR while others were
+    /// cleaned. Returns `None` if no such replica has rejoined, or if `offset` was not cleaned in the
+    /// meantime.
     pub fn longest(&self, topic: &str, partition: i32, offset: Option<i64>) -> Option<u64> {
         let missed = self.missed.get(&(topic.to_owned(), partition))?;
         offset.is_none_or(|offset| offset < missed.below).then_some(missed.millis)

@@ -21,7 +21,6 @@ pub struct Clock {
 /// A past state of the [`Clock`].
 #[derive(Clone, Debug)]
 pub struct Moment {
-    /// The virtual time.
     pub at: SimTime,
     created: Arc<[u64]>,
 }

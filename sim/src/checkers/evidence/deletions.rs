@@ -12,7 +12,7 @@ use crate::checkers::Excuse;
 use crate::checkers::history::Message;
 use crate::world::SimTime;
 
-/// What the deleted topics of one name held.
+/// The range of records that the deleted topics of one name held.
 #[derive(Clone, Debug)]
 pub struct Deletion {
     at: SimTime,
@@ -70,7 +70,7 @@ impl Deletions {
         self.0.is_empty()
     }
 
-    /// Returns what was deleted under a name.
+    /// Returns the deletions of topics with this name.
     #[inline]
     pub fn of(&self, topic: &str) -> Option<&Deletion> {
         self.0.get(topic)

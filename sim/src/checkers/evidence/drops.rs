@@ -16,7 +16,7 @@ use crate::checkers::history::Message;
 use crate::world::SimTime;
 
 /// The number of recent drops that are kept although they removed nothing committed or acknowledged: an
-/// acknowledgement may still be on its way.
+/// acknowledgement may still be in flight.
 const RECENT_DROPS: usize = 16;
 
 /// The start of a leader epoch on its leader.
@@ -43,7 +43,7 @@ pub struct Dropped {
     pub committed_end: i64,
     /// The last time at which `offsets` or `committed_end` grew.
     pub until: Moment,
-    /// The change of the leader.
+    /// The leader change that dropped the records.
     pub takeover: Arc<Takeover>,
     /// The acknowledged messages among the records, with their offsets.
     pub messages: BTreeSet<(i64, Message)>,
@@ -69,7 +69,7 @@ pub struct Drops {
     all: Vec<Dropped>,
     /// The end of the highest drop.
     end: i64,
-    /// Set while producers can still be acknowledged offsets that were dropped.
+    /// Set while producers can still receive acknowledgements for dropped offsets.
     ambiguous: bool,
     /// The batches in flight that were sent while `ambiguous` was set, by their first message.
     attempts: BTreeMap<Message, Attempt>,
@@ -128,7 +128,7 @@ impl Drops {
         }
     }
 
-    /// Records that the producer gave up the batch which begins with `first`.
+    /// Records that the producer gave up on the batch that starts with `first`.
     pub fn failed(&mut self, first: Message) {
         self.attempts.remove(&first);
     }

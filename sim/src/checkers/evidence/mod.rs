@@ -1,8 +1,9 @@
 //! Evidence for exemptions: what must have happened to a record before a finding about it is not a broken guarantee.
 //!
-//! A setting alone exempts nothing, and neither does a fault. An exemption names the events that affected the very record,
-//! offset or vote of the finding, and the report prints them. The modules here collect those events;
-//! `sim/src/checkers/judge/exemptions.rs` matches findings against them. Mutants get no exemption of their own.
+//! Neither a setting nor a fault is enough for an exemption. An exemption names the events that affected the
+//! exact record, offset or vote of the finding, and the report prints them. The modules here collect those
+//! events; `sim/src/checkers/suite/exemptions/` matches findings against them. Mutants get no exemption of
+//! their own.
 //!
 //! Evidence is added by faults, elections and retries, never by the passing of time. Evidence about records is removed
 //! when retention deletes them.
@@ -25,7 +26,6 @@ use super::Excuse;
 /// The reason why a finding is not a broken guarantee.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Exemption {
-    /// The kind of cause.
     pub excuse: Excuse,
     /// The events that show this cause for the record of the finding, as sentences.
     pub evidence: String,

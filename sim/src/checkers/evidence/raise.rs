@@ -1,8 +1,9 @@
-//! Topics whose `min.insync.replicas` was changed, and whether all brokers have heard of it.
+//! Tracks changes of `min.insync.replicas` until they have propagated to all brokers.
 //!
-//! The controller keeps replicas eligible by the new value at once (`PartitionChangeBuilder.maybePopulateTargetElr`). A
-//! leader commits by the one that its log is configured with (`Partition.isUnderMinIsr`): until its own metadata have got
-//! there, which is a matter of milliseconds unless it is cut off, it may commit what an eligible replica does not have.
+//! The controller applies the new value to the ELR immediately
+//! (`PartitionChangeBuilder.maybePopulateTargetElr`), but a leader commits by the value in its log
+//! configuration (`Partition.isUnderMinIsr`). Until the leader's metadata catches up, which takes
+//! milliseconds unless it is partitioned, it may commit records that an eligible replica does not have.
 
 use std::ops::Range;
 
@@ -12,45 +13,46 @@ use wire::sorted::{SortedMap, SortedSet};
 
 use crate::world::SimTime;
 
-/// The setting.
 pub const MIN_ISR: &str = "min.insync.replicas";
 
-/// A broker's step takes less, in nanoseconds.
+/// Upper bound on the duration of one broker step, in nanoseconds.
 const STEP: u64 = 1_000_000;
 
-/// What was changed while the cluster ran.
+/// The changes of `min.insync.replicas` during a run.
 #[derive(Clone, Debug, Default)]
 pub struct Raise {
-    /// By topic: the latest value. The name of the default of all brokers is empty.
+    /// The latest value for each topic. The empty name denotes the cluster-wide default.
     latest: SortedMap<String, Option<String>>,
-    /// The nodes that were looked at, each with the last metadata that it had applied.
+    /// The nodes at the last poll, each with the metadata offset that it had applied.
     looked: Vec<(i32, i64)>,
-    /// By topic: the nodes that have another value, or had until this instant: a broker applies partitions before
-    /// settings, and what it does then is told when its step is over.
+    /// For each topic: the nodes that still have an old value (`None`), or had one until the given time. A
+    /// broker applies partition changes before settings, and emits the resulting events only at the end of
+    /// its step.
     unheard: SortedMap<String, SortedMap<i32, Option<SimTime>>>,
-    /// After this time, a node of `unheard` is removed even if no metadata arrives.
+    /// After this time, a node is removed from `outdated` even if no metadata arrives.
     next_expiry: Option<SimTime>,
-    /// By partition: the offsets that were committed meanwhile, and that an eligible replica may not have.
+    /// For each partition: the offsets that were committed under an old value, and that an eligible replica
+    /// may lack.
     raced: SortedMap<(String, i32), Range<i64>>,
 }
 
 impl Raise {
-    /// A topic's value was changed, or that of all brokers, whose name is empty.
+    /// Records a new value for a topic, or for the cluster-wide default if `topic` is empty.
     pub fn changed(&mut self, topic: &str, value: Option<&str>) {
         self.latest.insert(topic.to_owned(), value.map(str::to_owned));
         self.looked.clear();
     }
 
-    /// A topic was deleted, and its settings with it. Another one of its name has its own.
+    /// Forgets a deleted topic. A new topic of the same name has its own settings.
     pub fn topic_deleted(&mut self, topic: &str) {
         self.latest.remove(topic);
         self.unheard.remove(topic);
         self.raced.retain(|(raced, _), _| raced != topic);
     }
 
-    /// Looks at what nodes know now.
+    /// Checks which nodes have applied the latest values.
     pub fn look<'a>(&mut self, at: SimTime, nodes: impl Iterator<Item = (i32, &'a Node)> + Clone) {
-        // Most steps of a run bring no metadata to anybody.
+        // Fast path: in most steps, no node applies new metadata.
         let applied = nodes.clone().map(|(id, node)| (id, node.image().offset));
         if applied.clone().eq(self.looked.iter().copied()) && !self.looked.is_empty() {
             if self.next_expiry.is_some_and(|expiry| at > expiry) {
@@ -89,34 +91,36 @@ impl Raise {
         self.next_expiry = heard.min().map(|heard| SimTime(heard.0 + STEP));
     }
 
-    /// Whether some node has not heard of a value, or all only just have.
+    /// Returns true if a node has not applied a value yet, or applied it less than a step ago.
     pub fn is_spreading(&self) -> bool {
         !self.unheard.is_empty()
     }
 
-    /// Whether anything was changed.
+    /// Returns true if the setting was changed at all.
     pub fn any(&self) -> bool {
         !self.latest.is_empty()
     }
 
-    /// Something was committed that an eligible replica may not have, from `first` on; all that is committed ends at `end`.
+    /// Records that offsets from `first` up to the high watermark `end` were committed although an eligible
+    /// replica may lack them.
     pub fn raced(&mut self, topic: &str, partition: i32, first: i64, end: i64) {
         let raced = self.raced.entry((topic.to_owned(), partition)).or_insert(first..end);
         *raced = raced.start.min(first)..raced.end.max(end);
     }
 
-    /// Whether a broker has not heard of a topic's value.
+    /// Returns true if a broker has not applied the latest value for a topic.
     pub fn is_unheard(&self, topic: &str, broker: i32) -> bool {
         [topic, ""].iter().any(|of| self.unheard.get(*of).is_some_and(|nodes| nodes.contains_key(&broker)))
     }
 
-    /// Returns whether the record at an offset was committed by a value that the controller no longer had.
+    /// Returns true if the record at `offset` was committed under a value that the controller had already
+    /// replaced.
     pub fn has_raced(&self, topic: &str, partition: i32, offset: i64) -> bool {
         self.raced.get(&(topic.to_owned(), partition)).is_some_and(|raced| raced.contains(&offset))
     }
 }
 
-/// Who is unaware of a value now, and who was until a moment ago.
+/// Updates the set of nodes that have an old value now, or had one less than a step ago.
 fn told(known: &mut SortedMap<i32, Option<SimTime>>, at: SimTime, unaware: &SortedSet<i32>) {
     known.retain(|node, heard| unaware.contains(node) || at.0 <= heard.get_or_insert(at).0 + STEP);
     known.extend(unaware.iter().map(|node| (*node, None)));

@@ -18,7 +18,6 @@ const KEPT_RESETS: usize = 4;
 /// Messages of an idempotent producer that a leader could not recognize when they arrived again.
 #[derive(Clone, Debug)]
 pub struct Unrecognized {
-    /// The partition.
     pub partition: PartitionIndex,
     /// The first of the messages.
     pub first: Message,
@@ -37,7 +36,6 @@ pub struct Reset {
     pub to: i64,
     /// `OutOfRange` or `Truncation`.
     pub reason: ResetReason,
-    /// The time of the reset.
     pub at: SimTime,
 }
 

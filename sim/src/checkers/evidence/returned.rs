@@ -1,17 +1,16 @@
-//! Replicas that were taken from a partition, stayed eligible, and came back.
+//! Tracks replicas that were removed from a partition, stayed in the ELR, and were added again.
 //!
-//! For `min.insync.replicas` Kafka never counts more than the replicas of partition 0
-//! (`ReplicationControlManager.getTopicEffectiveMinIsr`). Where a reassignment leaves fewer to another partition, those that
-//! it removed stay in the ELR (`PartitionChangeBuilder.maybePopulateTargetElr`). If one of them becomes a replica again, the
-//! controller may elect it before it has copied anything.
+//! Kafka caps `min.insync.replicas` at the number of replicas of partition 0
+//! (`ReplicationControlManager.getTopicEffectiveMinIsr`). If a reassignment leaves another partition with
+//! fewer replicas, the removed ones stay in the ELR (`PartitionChangeBuilder.maybePopulateTargetElr`). If one
+//! of them becomes a replica again, the controller may elect it before it has replicated anything.
 
 use broker_core::event::PartitionState;
 use wire::sorted::{SortedMap, SortedSet};
 
-/// Where that has happened.
 #[derive(Clone, Debug, Default)]
 pub struct Returned {
-    /// By partition: who has come back and is eligible for no other reason.
+    /// For each partition: the re-added replicas that are eligible for no other reason.
     eligible: SortedMap<(String, i32), SortedSet<i32>>,
 }
 
@@ -79,9 +78,9 @@ mod tests {
             explained(&[removed.clone(), back.clone(), state(2, &[1, 2], &[2], &[1, 3])]),
             (false, true)
         );
-        // It has caught up.
+        // The replica has caught up.
         assert_eq!(explained(&[removed, back, state(1, &[1, 2], &[1, 2], &[])]), (false, false));
-        // It was a replica all the time.
+        // The broker was never removed as a replica.
         let stayed = [state(1, &[1, 2], &[1], &[2]), state(2, &[1, 2], &[2], &[1])];
         assert_eq!(explained(&stayed), (false, false));
     }

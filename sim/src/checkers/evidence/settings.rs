@@ -19,7 +19,6 @@ const MARKER_RETENTION: Key = ("delete.retention.ms", "log.cleaner.delete.retent
 /// The settings of one producer process.
 #[derive(Clone, Debug)]
 pub struct Producer {
-    /// The name of the process.
     pub name: String,
     /// The topic that it writes to.
     pub topic: String,
@@ -95,7 +94,7 @@ impl Settings {
                     let processes = client.processes().into_iter();
                     settings.producers.extend(processes.map(|name| Producer::new(name, topic, client)));
                 }
-                // It sends any request, including ElectLeaders.
+                // A hostile client sends arbitrary requests, including ElectLeaders.
                 ClientKind::Hostile { .. } => _ = settings.unclean_requests.insert((None, None)),
                 _ => {}
             }
@@ -127,7 +126,8 @@ impl Settings {
         };
     }
 
-    /// Takes the settings of a new controller: its predecessor may have committed changes without an event.
+    /// Reloads the settings from a new controller's image: its predecessor may have committed changes without
+    /// an event.
     pub fn refresh(&mut self, image: &MetadataImage, written: &[&str]) {
         let topics = image.topics.iter().map(|topic| (ResourceType::Topic, &*topic.name));
         for (kind, name) in topics.chain([(ResourceType::Broker, "")]) {

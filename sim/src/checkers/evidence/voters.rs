@@ -17,7 +17,7 @@ use crate::world::SimTime;
 /// The number of affected elections that are kept. Findings follow their election closely.
 const KEPT_ELECTIONS: usize = 32;
 
-/// What a fault may have taken from a node.
+/// The metadata and votes that a fault may have destroyed on a node.
 #[derive(Clone, Copy, Debug)]
 struct Damage {
     node: i32,
@@ -54,7 +54,7 @@ pub struct Voters {
 }
 
 impl Voters {
-    /// Follows a node's log and epoch, and records elections.
+    /// Tracks a node's log end offset and epoch, and records elections.
     pub fn hear(&mut self, id: i32, event: &Event, now: SimTime) {
         match event {
             Event::MetadataAppended { batches } => {

@@ -1,15 +1,16 @@
-//! The clients' history: what was sent, what was acknowledged at which offset, what was read where.
+//! The clients' history: the offsets at which messages were acknowledged and read.
 //!
-//! One array per partition says which message lies at which offset, as acknowledgements and reads tell; it is enough
-//! to find an offset that held two messages ([`Anomaly::InconsistentOffset`]). A bit per message says whether it was
-//! acknowledged, and, after the final read, whether it was found, and found again. The names are those of Jepsen's
-//! Kafka workload. Offsets below a partition's log start are folded away, so that memory follows the log, not time.
-//! Where a log was compacted, a message is not missed if a later one of the same key is known behind it.
+//! One array per partition maps offsets to messages, filled from acknowledgements and reads. That suffices to
+//! detect an offset that held two messages ([`Anomaly::InconsistentOffset`]). Bit sets record whether each
+//! message was acknowledged and whether the final read found it, which detects losses and duplicates. The
+//! anomalies are named as in Jepsen's Kafka workload. Offsets below a partition's log start offset are
+//! discarded, so memory is proportional to the log and not to time. In a compacted log, a message does not
+//! count as lost if a later message with the same key is known.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
-/// A message: the index of its client's name, and its number.
+/// Identifies a message by its producer and its number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Message {
     /// Index of the client among the scenario's producers.
@@ -18,66 +19,59 @@ pub struct Message {
     pub number: u32,
 }
 
-/// What the history shows.
+/// An anomaly in the history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Anomaly {
     /// One offset held two messages.
     InconsistentOffset {
-        /// The partition.
         partition: (String, i32),
-        /// The offset.
         offset: i64,
-        /// What was known there.
+        /// The message that was seen first.
         first: Message,
-        /// What was told later.
+        /// The message that was seen later.
         second: Message,
     },
-    /// Acknowledged, and gone: the final read passed the place and did not find it.
+    /// An acknowledged message that the final read did not find, although it read past the offset.
     LostWrite {
-        /// The partition.
         partition: (String, i32),
-        /// Where it was acknowledged; -1 if the leader did not tell.
+        /// The acknowledged offset; -1 if the leader returned none.
         offset: i64,
-        /// The message.
         message: Message,
     },
-    /// In the log more than once.
+    /// A message that is in the log more than once.
     Duplicate {
         /// The partition of a later copy.
         partition: (String, i32),
         /// The offset of a later copy.
         offset: i64,
-        /// The message.
         message: Message,
     },
-    /// Acknowledged, and nobody could read that far.
+    /// An acknowledged message beyond the offset that the final read could reach.
     Unseen {
-        /// The partition.
         partition: (String, i32),
-        /// Where it was acknowledged.
+        /// The acknowledged offset.
         offset: i64,
-        /// The message.
         message: Message,
     },
 }
 
-/// No message, in a [`Slots`] entry.
+/// Marks an empty entry of [`Slots`].
 const NOTHING: Message = Message { client: u32::MAX, number: u32::MAX };
 
-/// Which message lies at which offset of a partition.
+/// Maps the offsets of a partition to messages.
 #[derive(Clone, Debug, Default)]
 struct Slots {
     base: i64,
     slots: VecDeque<Message>,
-    /// The first contradiction of each offset is told, later ones of the same offset are not.
+    /// Offsets whose first conflict has been reported. Later conflicts at the same offset are not reported.
     contradicted: BTreeMap<i64, Message>,
 }
 
-/// Far more records than one run makes lie in a partition beyond this: an offset above it is a bug, not a place.
+/// Far more records than a run can produce in one partition. A larger offset indicates a bug.
 const LARGEST_SPAN: i64 = 1 << 32;
 
 impl Slots {
-    /// Notes that `message` lies at `offset`; tells what was known there if it was another one.
+    /// Stores `message` at `offset`. Returns the previous message if it was a different one.
     #[inline(always)]
     fn note(&mut self, offset: i64, message: Message) -> Option<Message> {
         let index = usize::try_from(offset.wrapping_sub(self.base)).unwrap_or(usize::MAX);
@@ -95,7 +89,7 @@ impl Slots {
             return None;
         }
         let index = offset - self.base;
-        assert!(index < LARGEST_SPAN, "offset {offset} is out of all proportion");
+        assert!(index < LARGEST_SPAN, "offset {offset} is far beyond any log end that a run can reach");
         let index = index as usize;
         if index >= self.slots.len() {
             self.slots.resize(index + 1, NOTHING);
@@ -121,7 +115,7 @@ impl Slots {
 pub struct Bits(Vec<u64>);
 
 impl Bits {
-    /// Adds a number; whether it was new.
+    /// Adds a number and returns true if it was new.
     #[inline(always)]
     pub fn add(&mut self, number: u32) -> bool {
         let (word, bit) = (number as usize / 64, 1u64 << (number % 64));
@@ -144,32 +138,32 @@ impl Bits {
     }
 }
 
-/// How far the final read came in a partition.
+/// The progress of the final read in a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FinalRead {
-    /// The log start offset when it began.
+    /// The log start offset when the read started.
     pub start: i64,
-    /// Everything below was read.
+    /// All offsets below this one were read.
     pub end: i64,
-    /// Whether it reached the end of the partition.
+    /// True if the read reached the end of the partition.
     pub complete: bool,
 }
 
 impl FinalRead {
-    /// Whether what was not found at an offset is known to be gone.
+    /// Returns true if a message that was not found at `offset` is known to be lost.
     fn tells_of(self, offset: i64) -> bool {
         self.complete || (0..self.end).contains(&offset)
     }
 }
 
-/// A partition of the history, by its place in it.
+/// Index of a partition in the history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct PartitionIndex(usize);
 
 #[derive(Clone, Debug)]
 struct Partition {
     topic: String,
-    /// Which of the topics that have a place.
+    /// Index of the topic among the topics of the history.
     topic_number: usize,
     partition: i32,
     slots: Slots,
@@ -177,7 +171,7 @@ struct Partition {
     displaced: Vec<(i64, Message)>,
     /// Acknowledged without an offset (acks=0).
     unplaced: Vec<Message>,
-    /// Below this, a replica's log was compacted.
+    /// A replica's log was compacted below this offset.
     cleaned: i64,
 }
 
@@ -188,35 +182,37 @@ impl Partition {
     }
 }
 
-/// The clients' history, told event by event.
+/// The clients' history, built incrementally from events.
 #[derive(Clone, Debug, Default)]
 pub struct History {
     partitions: Vec<Partition>,
     topic_numbers: BTreeMap<String, usize>,
-    /// By topic number and partition.
+    /// Keyed by topic number and partition.
     index: BTreeMap<(usize, i32), PartitionIndex>,
-    /// By the last bits of a partition's number: the place that was asked for last.
+    /// Cache of the most recently used indexes, keyed by the low bits of the partition number.
     recent: [usize; 8],
-    /// By topic and client: a program that copies puts the same messages into another topic.
+    /// Indexed by topic and client, because a transactional client copies the same messages into another
+    /// topic.
     acked: Vec<Vec<Bits>>,
     seen: Vec<Vec<Bits>>,
     duplicated: Vec<u64>,
     lost: Vec<u64>,
-    /// By client: how many keys its messages have in turn; 0: none.
+    /// For each client: the number of keys that its messages cycle through; 0 if they have no keys.
     keys: Vec<u64>,
     anomalies: Vec<Anomaly>,
 }
 
-/// What compaction may have taken away from the logs of a history.
+/// Determines which records compaction may have removed from the logs.
 #[derive(Clone, Debug)]
 pub struct Compaction<'a> {
     history: &'a History,
-    /// By partition and key: the highest offset.
+    /// The highest offset of each key, for each partition.
     last: Vec<BTreeMap<u64, i64>>,
 }
 
 impl Compaction<'_> {
-    /// Whether it may have taken the record at an offset: any but the last of a key, and whatever nobody has read.
+    /// Returns true if compaction may have removed the record at `offset`. In the cleaned range, that applies
+    /// to every record but the last of its key, and to every record that no client has seen.
     pub fn may_have_taken(&self, at: PartitionIndex, offset: i64) -> bool {
         let Some(partition) = self.history.partitions.get(at.0).filter(|p| offset < p.cleaned) else {
             return false;
@@ -229,7 +225,7 @@ impl Compaction<'_> {
 }
 
 impl History {
-    /// The place of a partition, if it has one.
+    /// Returns the index of a partition, if it is known.
     pub fn find(&self, topic: &str, partition: i32) -> Option<PartitionIndex> {
         if self.partitions.len() <= 16 {
             return self.partitions.iter().position(|p| p.is(topic, partition)).map(PartitionIndex);
@@ -237,7 +233,7 @@ impl History {
         self.index.get(&(*self.topic_numbers.get(topic)?, partition)).copied()
     }
 
-    /// The place of a partition; new ones are added.
+    /// Returns the index of a partition, and adds the partition if it is new.
     #[inline]
     pub fn partition(&mut self, topic: &str, partition: i32) -> PartitionIndex {
         let hint = partition as usize % self.recent.len();
@@ -267,7 +263,8 @@ impl History {
         })
     }
 
-    /// Messages of a client were acknowledged from an offset on; -1 if the leader did not tell.
+    /// Records that a client's messages were acknowledged starting at offset `base`, which is -1 if the
+    /// leader returned none.
     pub fn acked(
         &mut self,
         at: PartitionIndex,
@@ -288,12 +285,12 @@ impl History {
         }
     }
 
-    /// A consumer read a message at an offset.
+    /// Records that a consumer read a message at an offset.
     pub fn read(&mut self, at: PartitionIndex, offset: i64, message: Message) {
         self.note(at, offset, message);
     }
 
-    /// The same for all messages of a batch or a poll.
+    /// Like `read`, for all messages of a batch or a poll.
     pub fn read_all(&mut self, at: PartitionIndex, messages: impl Iterator<Item = (i64, Message)>) {
         let mut slots = &mut self.partitions[at.0].slots;
         for (offset, message) in messages {
@@ -304,12 +301,12 @@ impl History {
         }
     }
 
-    /// The final read found a message at an offset.
+    /// Records that the final read found a message at an offset.
     pub fn finally_read(&mut self, at: PartitionIndex, offset: i64, message: Message) {
         self.finally_read_all(at, [(offset, message)].into_iter());
     }
 
-    /// The same for all messages of a poll.
+    /// Like `record_final_read`, for all messages of a poll.
     pub fn finally_read_all(
         &mut self,
         at: PartitionIndex,
@@ -333,14 +330,14 @@ impl History {
         self.read_all(at, messages);
     }
 
-    /// Everything below `offset` was deleted on purpose (retention, DeleteRecords).
+    /// Records that the records below `offset` were deleted intentionally (retention, DeleteRecords).
     pub fn log_start(&mut self, at: PartitionIndex, offset: i64) {
         let partition = &mut self.partitions[at.0];
         partition.slots.forget_below(offset);
         partition.displaced.retain(|(o, _)| *o >= offset);
     }
 
-    /// A topic was deleted: what lies in it is gone on purpose, and another one of its name begins at offset 0.
+    /// Forgets the records of a deleted topic. A new topic of the same name starts at offset 0.
     pub fn topic_deleted(&mut self, topic: &str) {
         for partition in self.partitions.iter_mut().filter(|p| p.topic == topic) {
             (partition.slots, partition.cleaned) = (Slots::default(), 0);
@@ -349,8 +346,8 @@ impl History {
         }
     }
 
-    /// The first offset from `from` on and below `to` at which a message is known that no compaction may have removed and
-    /// that matters.
+    /// Returns the first offset in `from..to` that holds a known message, cannot have been compacted, and
+    /// satisfies `matters`.
     pub fn holds_between(
         &self,
         at: PartitionIndex,
@@ -365,7 +362,7 @@ impl History {
             .find(|offset| partition.slots.slots[(offset - base) as usize] != NOTHING && matters(*offset))
     }
 
-    /// The offsets from `from` on and below `to` at which a message is known.
+    /// Returns the offsets in `from..to` that hold a known message.
     pub fn known_between(
         &self,
         at: PartitionIndex,
@@ -414,24 +411,25 @@ impl History {
         })
     }
 
-    /// The messages of a client have so many keys, in turn.
-    pub fn keys(&mut self, client: u32, keys: u64) {
-        *count(&mut self.keys, client) = keys;
+    /// Sets the number of keys that a client's messages cycle through.
+    pub fn keys(&mut self, client: u32, key_count: u64) {
+        *count(&mut self.keys, client) = key_count;
     }
 
-    /// Below `offset` a log was compacted: of each key only the last record is kept for certain.
+    /// Records that a log was compacted below `offset`, so only the last record of each key is certain to
+    /// remain.
     pub fn cleaned(&mut self, at: PartitionIndex, offset: i64) {
         let partition = &mut self.partitions[at.0];
         partition.cleaned = partition.cleaned.max(offset);
     }
 
-    /// What compaction may have taken away by now.
+    /// Returns a view of the records that compaction may have removed so far.
     pub fn compaction(&self) -> Compaction<'_> {
         let last = self.partitions.iter().map(|partition| self.last_of_keys(partition)).collect();
         Compaction { history: self, last }
     }
 
-    /// Judges what was acknowledged by what the final read found. `read` says how far it came in a partition.
+    /// Checks the acknowledged messages against the final read. `read` returns its progress in a partition.
     pub fn judge(&mut self, read: impl Fn(&str, i32) -> FinalRead) {
         for at in 0..self.partitions.len() {
             let upto = read(&self.partitions[at].topic, self.partitions[at].partition);
@@ -443,7 +441,8 @@ impl History {
         }
     }
 
-    /// What lies at this offset belongs to an aborted transaction: nobody misses it, and it replaces nothing.
+    /// Forgets the record at `offset` because its transaction was aborted: it can neither be lost nor
+    /// displace another record.
     pub fn aborted(&mut self, at: PartitionIndex, offset: i64) {
         let partition = &mut self.partitions[at.0];
         partition.displaced.retain(|(other, _)| *other != offset);
@@ -483,20 +482,20 @@ impl History {
         all
     }
 
-    /// Whether the final read found every message that was acknowledged for a topic.
+    /// Returns true if the final read found every message that was acknowledged for a topic.
     fn all_were_seen(&self, topic: usize) -> bool {
         let seen = |client: usize| self.seen.get(topic)?.get(client);
         let mut acked = self.acked.get(topic).into_iter().flatten().enumerate();
         acked.all(|(client, acked)| acked.is_within(seen(client).unwrap_or(&Bits::default())))
     }
 
-    /// The key of a message.
+    /// Returns the key of a message, if its producer uses keys.
     fn key(&self, message: Message) -> Option<u64> {
         let keys = self.keys.get(message.client as usize).copied().filter(|keys| *keys > 0)?;
         Some(u64::from(message.number) % keys)
     }
 
-    /// By key: the highest offset at which a partition is known to have it. Of what was not compacted, nothing.
+    /// Returns the highest known offset of each key. The map is empty if the partition was never compacted.
     fn last_of_keys(&self, partition: &Partition) -> BTreeMap<u64, i64> {
         let mut last = BTreeMap::new();
         let slots = if partition.cleaned > 0 { partition.slots.slots.iter() } else { Default::default() };
@@ -508,7 +507,7 @@ impl History {
         last
     }
 
-    /// The messages that [`History::judge`] found lost.
+    /// Returns the messages that `check` reports as lost.
     pub fn lost_messages(&self, read: impl Fn(&str, i32) -> FinalRead) -> Vec<Message> {
         let mut all = Vec::new();
         for (at, partition) in self.partitions.iter().enumerate() {
@@ -521,7 +520,7 @@ impl History {
 
     fn judge_one(&mut self, at: PartitionIndex, offset: i64, message: Message, upto: FinalRead) {
         let partition = self.name(at);
-        // What nobody could read up to is not known to be gone.
+        // A message beyond the end of the final read is not known to be lost.
         if upto.tells_of(offset) {
             *count(&mut self.lost, message.client) += 1;
             self.anomalies.push(Anomaly::LostWrite { partition, offset, message });
@@ -530,8 +529,8 @@ impl History {
         }
     }
 
-    /// What was sent without waiting for an answer may be on its way: of a client that `runs`, whatever follows on the
-    /// last message that was found is not judged.
+    /// Excludes `acks=0` messages that may still be in flight: for each client that is still running, the
+    /// messages after the last one that the final read found.
     pub fn leave_out_on_the_way(&mut self, runs: impl Fn(u32) -> bool) {
         for partition in &mut self.partitions {
             let seen = self.seen.get(partition.topic_number);
@@ -545,27 +544,27 @@ impl History {
         }
     }
 
-    /// Whether [`History::take_anomalies`] has anything to give.
+    /// Returns true if [`History::take_anomalies`] would return anything.
     pub fn has_anomalies(&self) -> bool {
         !self.anomalies.is_empty()
     }
 
-    /// What was found since the last call.
+    /// Returns the anomalies found since the last call.
     pub fn take_anomalies(&mut self) -> Vec<Anomaly> {
         std::mem::take(&mut self.anomalies)
     }
 
-    /// Messages of a client that were acknowledged and are gone.
+    /// Returns the number of a client's acknowledged messages that are lost.
     pub fn lost(&self, client: u32) -> u64 {
         self.lost.get(client as usize).copied().unwrap_or(0)
     }
 
-    /// Copies beyond the first that the final read found of a client's messages.
+    /// Returns the number of extra copies of a client's messages that the final read found.
     pub fn duplicated(&self, client: u32) -> u64 {
         self.duplicated.get(client as usize).copied().unwrap_or(0)
     }
 
-    /// Topic and partition of a place.
+    /// Returns the topic name and partition number for an index.
     pub fn name(&self, at: PartitionIndex) -> (String, i32) {
         (self.partitions[at.0].topic.clone(), self.partitions[at.0].partition)
     }

@@ -1,4 +1,4 @@
-//! What histories are found to hold.
+//! Tests of the anomalies that `History` detects.
 
 use super::*;
 
@@ -114,7 +114,7 @@ fn what_compaction_overwrote_is_not_lost() {
         h.acked(t, i64::from(n), 0, [n].into_iter());
     }
     h.cleaned(t, 3);
-    // Of the keys 0 and 1, 4 and 5 are the last ones; 3 was not compacted.
+    // Messages 4 and 5 are the last ones of keys 0 and 1; message 3 was not compacted.
     h.finally_read(t, 4, m(4));
     h.finally_read(t, 5, m(5));
     h.judge(whole);

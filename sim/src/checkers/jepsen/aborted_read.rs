@@ -4,7 +4,7 @@ use super::Case;
 use super::analysis::{Analysis, polls};
 use super::ops::Kind;
 
-/// Every such read.
+/// Returns every aborted read.
 pub fn find(analysis: &Analysis<'_>) -> Vec<Case> {
     let mut cases = Vec::new();
     for (at, op) in analysis.completions().filter(|(_, op)| op.kind == Kind::Ok) {

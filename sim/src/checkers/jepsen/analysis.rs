@@ -1,25 +1,28 @@
-//! What all checkers of a history need: who wrote and who read each value, and the order of the values of each key.
+//! Indexes that all history checkers share: the writer and the readers of each value, and the order of each
+//! key's values.
 //!
-//! Offsets come from sends whose effect was certainly seen and from all polls, whatever became of them: Kafka hands out
-//! only what is safe to read, whether or not the transaction that reads it commits. Offsets have gaps (markers, aborted
-//! records), so an [`Order`] counts the places that hold something, and all comparisons are made between these.
+//! Offsets come from sends that definitely took effect and from all polls, whatever their outcome: Kafka
+//! returns only records that are safe to read, whether or not the reading transaction commits. Offsets have
+//! gaps (markers, aborted records), so a [`VersionOrder`] assigns dense indexes to the occupied offsets, and
+//! all comparisons use these.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::ops::{History, Key, KeyName, Kind, Mop, Op, Pair};
 
-/// A key and a value: a message.
+/// A message, identified by its key and value.
 pub type KeyValue = (Key, i64);
 
-/// What is known of the log of a key.
+/// The known order of the values in a key's log.
 #[derive(Clone, Debug, Default)]
 pub struct Order {
-    /// By offset: the values that were told to lie there, in the order in which they were told. More than one is an
-    /// anomaly of its own.
+    /// The values reported at each offset, in the order of the reports. More than one value is itself an
+    /// anomaly.
     pub log: BTreeMap<i64, Vec<i64>>,
-    /// By place: the value there, the one that was told first if there are several.
+    /// The value at each dense index; the first one reported if there are several.
     pub values: Vec<i64>,
-    /// By value: its place, the last one if it has several. Where a log was cut and written again, values share one.
+    /// The dense index of each value; the last one if it has several. Values share an index where a log was
+    /// truncated and rewritten.
     pub place: BTreeMap<i64, usize>,
 }
 
@@ -31,13 +34,13 @@ impl Order {
             places.flat_map(|(place, values)| values.iter().map(move |value| (*value, place))).collect();
     }
 
-    /// How far one goes in the log from a value to another; 1 if that is not known.
+    /// Returns the signed distance in the log from one value to another; 1 if it is unknown.
     pub fn step(&self, from: Option<&i64>, to: Option<&i64>) -> i64 {
         let place = |value: Option<&i64>| self.place.get(value?).map(|place| *place as i64);
         place(from).zip(place(to)).map_or(1, |(from, to)| to - from)
     }
 
-    /// How a value lies to the one before which it should not lie.
+    /// Describes how `to` fails to come after `from`.
     pub fn back(&self, from: i64, to: i64) -> &'static str {
         match self.step(Some(&from), Some(&to)) {
             _ if from == to => "is the same value again",
@@ -46,7 +49,7 @@ impl Order {
         }
     }
 
-    /// The values between two, and how many they are.
+    /// Returns the values strictly between two values.
     pub fn between(&self, from: i64, to: i64) -> &[i64] {
         match (self.place.get(&from), self.place.get(&to)) {
             (Some(from), Some(to)) if from < to => &self.values[from + 1..*to],
@@ -55,27 +58,26 @@ impl Order {
     }
 }
 
-/// A history, and what follows from it.
+/// A history with the indexes derived from it.
 #[derive(Debug)]
 pub struct Analysis<'h> {
-    /// The history.
     pub history: &'h History,
-    /// By message: the completion of the operation that sent it.
+    /// For each message: the completion of the operation that sent it.
     pub writer: BTreeMap<KeyValue, usize>,
-    /// By message: the completions of the operations that polled it, in order; one that polled it twice stands twice.
+    /// For each message: the completions of the operations that polled it, in order. An operation that polled
+    /// it twice appears twice.
     pub readers: BTreeMap<KeyValue, Vec<usize>>,
     /// The messages that an `:ok` poll returned.
     pub read: BTreeSet<KeyValue>,
-    /// By key.
     pub orders: BTreeMap<Key, Order>,
-    /// Polls of what nobody sent: operation, key, value.
+    /// Polls of values that no operation sent, as (operation, key, value).
     pub unknown: Vec<(usize, Key, i64)>,
 }
 
-/// By key: what one operation sent or polled of it, in order.
+/// The values that one operation sent or polled, grouped by key and in order.
 pub type ByKey<T> = BTreeMap<Key, Vec<T>>;
 
-/// What an operation sent.
+/// Returns the values that an operation sent.
 pub fn sends(op: &Op) -> ByKey<Pair> {
     let mut all = ByKey::new();
     for mop in &op.mops {
@@ -86,7 +88,7 @@ pub fn sends(op: &Op) -> ByKey<Pair> {
     all
 }
 
-/// What an operation polled. A key of which it polled nothing has an empty list.
+/// Returns the values that an operation polled. A key for which the poll returned nothing has an empty list.
 pub fn polls(op: &Op) -> ByKey<Pair> {
     let mut all = ByKey::new();
     for mop in &op.mops {
@@ -99,7 +101,6 @@ pub fn polls(op: &Op) -> ByKey<Pair> {
 }
 
 impl<'h> Analysis<'h> {
-    /// Of a history.
     pub fn new(history: &'h History) -> Analysis<'h> {
         let mut analysis = Analysis {
             history,
@@ -121,18 +122,19 @@ impl<'h> Analysis<'h> {
         analysis
     }
 
-    /// What a key is called.
+    /// Returns the name of a key.
     pub fn name(&self, key: Key) -> &'h KeyName {
         &self.history.keys[key]
     }
 
-    /// The completions of sends, polls and transactions, with their places in the history.
+    /// Returns the completions of sends, polls and transactions, with their indexes in the history.
     pub fn completions(&self) -> impl DoubleEndedIterator<Item = (usize, &'h Op)> + use<'h> {
         let all = self.history.ops.iter().enumerate();
         all.filter(|(_, op)| op.is_data() && op.kind != Kind::Invoke)
     }
 
-    /// Whether an operation certainly took place: it says so, or one of its values was seen.
+    /// Returns true if an operation definitely took effect: it completed with `:ok`, or one of its values was
+    /// read.
     pub fn took_place(&self, op: &Op) -> bool {
         let seen = |(key, pairs): (&Key, &Vec<Pair>)| {
             pairs.iter().any(|(_, value)| self.read.contains(&(*key, *value)))
@@ -158,7 +160,7 @@ impl<'h> Analysis<'h> {
         }
     }
 
-    /// Takes the offsets that an operation tells.
+    /// Records the offsets that an operation reports.
     fn place(&mut self, op: &Op, took_place: bool) {
         let sent = if took_place { sends(op) } else { ByKey::new() };
         for (key, pairs) in sent.into_iter().chain(polls(op)) {
@@ -180,7 +182,7 @@ impl<'h> Analysis<'h> {
     }
 }
 
-/// Some of many values, for a text.
+/// Formats a list of values, abbreviated if it is long.
 pub fn some(values: &[i64]) -> String {
     const MOST: usize = 8;
     let shown: Vec<String> = values.iter().take(MOST).map(i64::to_string).collect();

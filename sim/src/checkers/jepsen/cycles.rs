@@ -1,9 +1,10 @@
-//! `G0`, `G1c` and their `-realtime` kinds: operations that depend on each other in a circle.
+//! `G0`, `G1c` and their `-realtime` variants: operations that depend on each other in a cycle.
 //!
-//! The names are Elle's. A circle of `ww` edges alone is `G0`, one with a `wr` edge is `G1c`, and if real time takes part
-//! in it, it has `-realtime` behind its name. As with Elle, of the operations that lead to each other each kind is told
-//! once, and a kind is not told where a stronger one was found: `G0` implies all others, `G1c` and `G0-realtime` imply
-//! `G1c-realtime`. What a process does one after the other is in real time too, so there is no kind of its own for it.
+//! The names are Elle's. A cycle of only `ww` edges is `G0`, one with a `wr` edge is `G1c`, and one that
+//! needs real-time edges gets the suffix `-realtime`. As in Elle, each kind is reported once per strongly
+//! connected component, and not at all if a stronger kind was found there: `G0` implies all others, and `G1c`
+//! and `G0-realtime` imply `G1c-realtime`. Process order is part of real-time order, so it has no variant of
+//! its own.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,14 +12,14 @@ use super::Case;
 use super::analysis::Analysis;
 use super::graph::{Components, Edge, Graph, REALTIME, Step, WR, WW};
 
-/// So many edges of a component are tried for a short circle.
+/// Maximum number of edges of a component from which a short cycle is searched.
 const TRIED: usize = 24;
 
-/// Every circle that is told.
+/// Returns the cycles to report, by anomaly name.
 pub fn find(analysis: &Analysis<'_>, writes: bool) -> Vec<(&'static str, Vec<Case>)> {
     let graph = Graph::new(analysis, writes);
     if graph.is_empty() {
-        let text = "No operation depends on another, so nothing could be judged.".to_owned();
+        let text = "No operation depends on another, so nothing could be checked.".to_owned();
         let any = analysis.completions().next();
         let any = any.map(|(at, _)| at).into_iter().collect();
         return vec![("empty-transaction-graph", vec![Case::new(text, any)])];
@@ -39,13 +40,13 @@ pub fn find(analysis: &Analysis<'_>, writes: bool) -> Vec<(&'static str, Vec<Cas
 struct Search<'a, 'h> {
     analysis: &'a Analysis<'h>,
     graph: &'a Graph,
-    /// By all kinds of edges.
+    /// The components over all kinds of edges.
     whole: &'a Components,
 }
 
 impl Search<'_, '_> {
-    /// In each component of the whole, unless something there implies it: a circle of edges of the kinds in `mask` through
-    /// one of the kind `through`.
+    /// Finds one cycle in each component of the full graph that is not in `implied`. The cycle consists of
+    /// edges of the kinds in `mask` and includes one of the kind `through`.
     fn circles(&mut self, mask: u8, through: u8, implied: &BTreeSet<u32>, what: &str) -> Vec<(u32, Case)> {
         let components = self.graph.components(mask);
         let mut found: BTreeMap<u32, Vec<Step>> = BTreeMap::new();

@@ -1,11 +1,11 @@
-//! `duplicate`: a value stands at several offsets of its key.
+//! `duplicate`: a value appears at several offsets of its key.
 
 use std::collections::BTreeMap;
 
 use super::Case;
 use super::analysis::{Analysis, some};
 
-/// Every value that stands at several offsets.
+/// Returns every value that appears at several offsets.
 pub fn find(analysis: &Analysis<'_>) -> Vec<Case> {
     let mut cases = Vec::new();
     for (key, order) in &analysis.orders {

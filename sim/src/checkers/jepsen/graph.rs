@@ -1,59 +1,58 @@
-//! Which operation depends on which, as Elle draws it for Kafka, and the circles in it.
+//! The dependency graph between operations, as Elle builds it for Kafka, and the search for cycles in it.
 //!
-//! Nodes are the completions of operations. An edge says that the one must have taken place before the other: it wrote
-//! what the other polled (`wr`), it wrote what lies before what the other wrote (`ww`, if asked for), or it had ended
-//! when the other began (`realtime`). Real time would take an edge for each pair of operations; instead there are nodes
-//! for moments. An operation that succeeded leads to the next moment, a moment to the next one and to what began in it.
-//! So the graph is as large as the history.
+//! Nodes are the completions of operations. An edge from A to B means that A must have happened first: A
+//! wrote a value that B polled (`wr`), A's value precedes B's in the log (`ww`, optional), or A completed
+//! before B was invoked (`realtime`). To avoid a real-time edge for every pair of operations, the graph has
+//! extra nodes for moments in time. A successful operation points to the next moment, and a moment points to
+//! its successor and to the operations invoked during it. The size of the graph is thus linear in that of the
+//! history.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use super::analysis::Analysis;
 use super::ops::{Key, Kind};
 
-/// Kinds of edges, as bits of a mask.
+/// Write-write dependency. Edge kinds are bits of a mask.
 pub const WW: u8 = 1;
-/// The one wrote what the other polled.
+/// Write-read dependency: the source wrote a value that the target polled.
 pub const WR: u8 = 2;
-/// The one had ended when the other began.
+/// Real-time dependency: the source completed before the target was invoked.
 pub const REALTIME: u8 = 4;
 
-/// Why a node comes before another.
+/// A dependency between two nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Edge {
     /// The node that comes later.
     pub to: u32,
-    /// One of the kinds.
+    /// `WW`, `WR` or `REALTIME`.
     pub kind: u8,
-    /// Whose value it is about; for `ww` the later one of the two.
+    /// The key of the value that causes the dependency.
     pub key: Key,
-    /// The value.
+    /// The value that causes the dependency; for `ww`, the later of the two.
     pub value: i64,
 }
 
-/// A step of a circle.
+/// A step of a cycle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Step {
     /// The operation that comes before.
     pub from: usize,
-    /// Why.
     pub edge: Edge,
     /// The operation that comes after.
     pub to: usize,
 }
 
-/// The graph.
 pub struct Graph {
-    /// By node: its operation; `usize::MAX` for a moment.
+    /// The operation of each node; `MOMENT` for a moment in time.
     ops: Vec<usize>,
     edges: Vec<Vec<Edge>>,
 }
 
-/// No operation.
+/// Marks a node that represents a moment in time instead of an operation.
 const MOMENT: usize = usize::MAX;
 
 impl Graph {
-    /// Of a history; `writes`: with the order of writes.
+    /// Builds the graph of a history, with write-write edges if `ww_deps` is set.
     pub fn new(analysis: &Analysis<'_>, writes: bool) -> Graph {
         let mut graph = Graph { ops: Vec::new(), edges: Vec::new() };
         let mut node_of: Vec<u32> = vec![u32::MAX; analysis.history.ops.len()];
@@ -65,7 +64,7 @@ impl Graph {
         graph
     }
 
-    /// Whether no operation depends on another.
+    /// Returns true if no operation depends on another.
     pub fn is_empty(&self) -> bool {
         self.edges.iter().all(Vec::is_empty)
     }
@@ -73,7 +72,7 @@ impl Graph {
     fn add(&mut self, op: usize) -> u32 {
         self.ops.push(op);
         self.edges.push(Vec::new());
-        u32::try_from(self.ops.len() - 1).expect("a history is a text in memory")
+        u32::try_from(self.ops.len() - 1).expect("a history that fits in memory has fewer than 2^32 nodes")
     }
 
     fn link(&mut self, from: u32, edge: Edge) {
@@ -91,7 +90,7 @@ impl Graph {
         }
         for (&key, order) in analysis.orders.iter().filter(|_| writes) {
             for (&value, &place) in order.place.iter().filter(|(_, place)| **place > 0) {
-                // Where a log was cut, what lies just before a later value is not known.
+                // After a truncation, the direct predecessor of a rewritten value is unknown.
                 if order.values[place] != value {
                     continue;
                 }
@@ -131,13 +130,14 @@ impl Graph {
         }
     }
 
-    /// Which nodes lead to each other by edges of the kinds in a mask (Tarjan's algorithm, with a stack of its own).
+    /// Returns the strongly connected components over the edge kinds in `mask` (Tarjan's algorithm, with an
+    /// explicit stack).
     pub fn components(&self, mask: u8) -> Components {
         let count = self.ops.len();
         let (mut order, mut low) = (vec![NONE; count], vec![NONE; count]);
         let mut found = Components { of: vec![NONE; count], sizes: Vec::new() };
         let (mut next, mut open) = (0, Vec::new());
-        // The path to the node that is looked at, and of each node on it the edge that comes next.
+        // The path to the current node, with the index of the next edge to visit for each node on it.
         let mut path: Vec<(usize, usize)> = Vec::new();
         for root in 0..count {
             let mut enter = (order[root] == NONE).then_some(root);
@@ -175,7 +175,7 @@ impl Graph {
         found
     }
 
-    /// Everything that was opened since `root` is a component.
+    /// Pops the nodes down to `root` off the stack; they form one component.
     fn close(&self, root: usize, open: &mut Vec<usize>, found: &mut Components) {
         let component = found.sizes.len() as u32;
         let mut size = 0;
@@ -189,8 +189,8 @@ impl Graph {
         found.sizes.push(size);
     }
 
-    /// In each component that has several operations: edges of the kinds in `through` that stay in it. By component, in
-    /// the order of the nodes, at most `most` of each.
+    /// Returns, for each component with several operations, up to `limit` internal edges of the kinds in
+    /// `through`, in node order.
     pub fn edges_within(&self, components: &Components, through: u8, most: usize) -> Vec<Vec<(u32, Edge)>> {
         let mut within: Vec<Vec<(u32, Edge)>> = vec![Vec::new(); components.sizes.len()];
         for node in 0..self.ops.len() as u32 {
@@ -207,16 +207,16 @@ impl Graph {
         within
     }
 
-    /// The operation of a node, if it is one.
+    /// Returns the operation of a node; `None` for a moment.
     pub fn op(&self, node: u32) -> Option<usize> {
         Some(self.ops[node as usize]).filter(|op| *op != MOMENT)
     }
 
-    /// A short circle that begins with an edge and stays in its component.
+    /// Returns a short cycle that starts with the edge `first` and stays within its component.
     pub fn circle(&self, components: &Components, from: u32, first: Edge, mask: u8) -> Option<Vec<Step>> {
         let component = components.of[from as usize];
         let mut came: BTreeMap<u32, (u32, Edge)> = BTreeMap::new();
-        // Moments cost nothing: what leads through them is one step from an operation to the next.
+        // Moments have zero cost: a path through them counts as one step between two operations.
         let mut queue: VecDeque<u32> = VecDeque::from([first.to]);
         while let Some(node) = queue.pop_front() {
             if node == from {
@@ -238,7 +238,7 @@ impl Graph {
         None
     }
 
-    /// The way from the end of `first` back to its beginning, moments left out.
+    /// Returns the path from the target of `first` back to its source, without the moments.
     fn steps(&self, from: u32, first: Edge, came: &BTreeMap<u32, (u32, Edge)>) -> Vec<Step> {
         let mut nodes = vec![(from, came.get(&from).map(|(_, edge)| *edge))];
         while let Some((before, _)) = came.get(&nodes[nodes.len() - 1].0) {
@@ -249,7 +249,7 @@ impl Graph {
         }
         nodes.reverse();
         let mut steps = Vec::new();
-        let mut last = self.op(from).expect("a circle begins at an operation");
+        let mut last = self.op(from).expect("a cycle starts at an operation, not at a moment");
         let mut take = |to: u32, edge: Edge| {
             if let Some(op) = self.op(to) {
                 steps.push(Step { from: last, edge, to: op });
@@ -258,19 +258,19 @@ impl Graph {
         };
         take(first.to, first);
         for (node, edge) in nodes.into_iter().skip(1) {
-            take(node, edge.expect("all but the first were come to"));
+            take(node, edge.expect("every node but the first was reached by an edge"));
         }
         steps
     }
 }
 
-/// No node, no component.
+/// Marks an unvisited node or an unassigned component.
 const NONE: u32 = u32::MAX;
 
-/// Which nodes lead to each other.
+/// The strongly connected components of a graph.
 pub struct Components {
-    /// By node: its component.
+    /// The component of each node.
     pub of: Vec<u32>,
-    /// By component: how many operations it has.
+    /// The number of operations in each component.
     pub sizes: Vec<usize>,
 }

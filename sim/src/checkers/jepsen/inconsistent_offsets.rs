@@ -1,10 +1,10 @@
-//! `inconsistent-offsets`: one offset of a key held several values, as acknowledgements and polls tell.
+//! `inconsistent-offsets`: acknowledgements and polls report several values at one offset of a key.
 
 use super::analysis::{Analysis, some};
 use super::ops::Key;
 use super::{Case, analysis};
 
-/// Every offset that held several values.
+/// Returns every offset that held several values.
 pub fn find(analysis: &Analysis<'_>) -> Vec<Case> {
     let mut cases = Vec::new();
     for (key, order) in &analysis.orders {
@@ -17,7 +17,7 @@ pub fn find(analysis: &Analysis<'_>) -> Vec<Case> {
     cases
 }
 
-/// The first operations that told of each value at this offset.
+/// Returns the first operation that reported each value at this offset.
 fn tellers(analysis: &Analysis<'_>, key: Key, offset: i64, values: &[i64]) -> Vec<usize> {
     let mut tellers: Vec<usize> = values
         .iter()

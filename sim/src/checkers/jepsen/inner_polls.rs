@@ -1,10 +1,10 @@
-//! `int-poll-skip` and `int-nonmonotonic-poll`: what one operation polls of a key is a piece of its log, without gaps and
-//! in order. A rebalance in between that names the key excuses it.
+//! `int-poll-skip` and `int-nonmonotonic-poll`: the values of a key that one operation polls must be
+//! contiguous in the log and in order, unless a rebalance during the operation involved the key.
 
 use super::Case;
 use super::analysis::{Analysis, polls, some};
 
-/// What was skipped, and what goes back.
+/// Returns the skips and the nonmonotonic polls.
 pub fn find(analysis: &Analysis<'_>) -> (Vec<Case>, Vec<Case>) {
     let (mut skips, mut backward) = (Vec::new(), Vec::new());
     for (at, op) in analysis.completions() {

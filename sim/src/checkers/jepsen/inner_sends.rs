@@ -1,10 +1,10 @@
-//! `int-send-skip` and `int-nonmonotonic-send`: what one operation sends to a key lies in that order. That others' values
-//! lie between is usual in Kafka, and always allowed.
+//! `int-send-skip` and `int-nonmonotonic-send`: the values that one operation sends to a key must be in the
+//! log in that order. Interleaving with other operations' values is normal in Kafka and always allowed.
 
 use super::Case;
 use super::analysis::{Analysis, sends, some};
 
-/// Where something lies between, and what goes back.
+/// Returns the skips and the nonmonotonic sends.
 pub fn find(analysis: &Analysis<'_>) -> (Vec<Case>, Vec<Case>) {
     let (mut skips, mut backward) = (Vec::new(), Vec::new());
     for (at, op) in analysis.completions() {

@@ -1,9 +1,8 @@
-//! `lost-write`: what was acknowledged lies before what was polled, and was never polled itself.
+//! `lost-write`: an acknowledged value was never polled, although a later value was.
 //!
-//! Nobody can demand that what was just sent was polled already. But if the last value that was polled of a key is known,
-//! everything that lies before it must have been polled by somebody. Where values stand at several offsets, how far was
-//! polled counts from the first place of each value, and a value is demanded from its last place on: so no choice between
-//! them can make up a loss.
+//! A value that was just sent need not have been polled yet, but every value before the highest polled value
+//! of its key must have been. If values appear at several offsets, the bound uses the first index of each
+//! value and the check uses the last one, so the ambiguity cannot produce a false loss.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +10,7 @@ use super::Case;
 use super::analysis::{Analysis, Order};
 use super::ops::Key;
 
-/// Every value that should have been polled and was not.
+/// Returns every value that should have been polled and was not.
 pub fn find(analysis: &Analysis<'_>) -> Vec<Case> {
     let mut cases = Vec::new();
     for (key, order) in &analysis.orders {
@@ -25,7 +24,7 @@ pub fn find(analysis: &Analysis<'_>) -> Vec<Case> {
             if analysis.read.contains(&message) {
                 continue;
             }
-            // An order also has what failed or is in doubt.
+            // The order also contains values of failed and indeterminate sends.
             let writer = analysis.writer.get(&message).copied();
             let Some(writer) = writer.filter(|at| analysis.took_place(&analysis.history.ops[*at])) else {
                 continue;
@@ -42,7 +41,7 @@ pub fn find(analysis: &Analysis<'_>) -> Vec<Case> {
     cases
 }
 
-/// How far a key was polled, and the value there.
+/// Returns the highest polled index of a key, and the value there.
 fn furthest(analysis: &Analysis<'_>, key: Key, order: &Order) -> Option<(usize, i64)> {
     let mut first: BTreeMap<i64, usize> = BTreeMap::new();
     for (place, values) in order.log.values().enumerate() {

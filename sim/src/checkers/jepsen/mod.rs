@@ -1,13 +1,13 @@
-//! The anomalies of Jepsen's Kafka workload, found in a history of operations.
+//! Finds the anomalies of Jepsen's Kafka workload in a history of operations.
 //!
-//! A [`History`] is what clients asked for and what they were told: a file that this simulator wrote, or Jepsen, or
-//! anybody else. What is looked for, and under which name, is what the checker in `jepsen.tests.kafka` looks for, with
-//! Elle's cycles; [`NAMES`] has them. Like it, this only knows what clients saw: an anomaly here needs no excuse by what
-//! happened in the cluster.
+//! A [`History`] holds the clients' requests and responses, from a file written by this simulator, by Jepsen
+//! or by another tool. The anomalies and their names ([`NAMES`]) are those of the checker in
+//! `jepsen.tests.kafka`, including Elle's cycles. Like that checker, this one knows only what clients saw, so
+//! events in the cluster never exempt an anomaly.
 //!
-//! [`judge`] builds an [`Analysis`] (who wrote and who read each value, and the order of values that the offsets tell) and
-//! hands it to one function for each kind of anomaly. Offsets, values and keys are numbers of 64 bits; no work and no
-//! memory is in proportion to them, but to the operations only.
+//! [`check`] builds an [`Analysis`] (the writer and readers of each value, and the order that the offsets
+//! imply) and passes it to one function for each kind of anomaly. Offsets, values and keys are 64-bit
+//! numbers; time and memory depend only on the number of operations, not on their magnitude.
 
 mod aborted_read;
 mod analysis;
@@ -30,36 +30,37 @@ pub use crate::checker_names::HISTORY_ANOMALIES as NAMES;
 pub use analysis::Analysis;
 pub use ops::{F, History, Key, KeyName, Kind, Mop, Op};
 
-/// How clients came to their partitions, in the history as a whole.
+/// The way in which all consumers of a history get their partitions (Jepsen's `:sub-via`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SubVia {
-    /// Nobody takes a partition away from a client.
+    /// Manual assignment: partitions are never revoked.
     Assign,
-    /// A group hands partitions out; between two polls it may have taken one away.
+    /// Group subscription: a rebalance may revoke a partition between two polls.
     Subscribe,
 }
 
-/// How a history is judged.
+/// Options for checking a history.
 #[derive(Clone, Debug, Default)]
 pub struct Options {
-    /// `:sub-via`. `None`: each process as it last asked for its partitions itself.
+    /// `:sub-via`. If `None`, each process's last `:assign` or `:subscribe` decides.
     pub sub_via: Option<SubVia>,
-    /// `:ww-deps`: whether offsets also order writes. `None`: it is judged once without and once with them.
+    /// `:ww-deps`: whether offsets also order writes. If `None`, the history is checked both without and with
+    /// these edges.
     pub ww_deps: Option<bool>,
-    /// What is allowed besides what always is.
+    /// Anomalies that are allowed in addition to the default ones.
     pub allow: BTreeSet<String>,
-    /// Nothing is allowed.
+    /// Disallows the anomalies that are allowed by default.
     pub strict: bool,
 }
 
 /// One case of an anomaly.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Case {
-    /// What happened, in words.
+    /// A human-readable description.
     pub text: String,
-    /// The operations that show it: places in [`History::ops`].
+    /// The operations involved, as indexes into [`History::ops`].
     pub ops: Vec<usize>,
-    /// It was found in what a group's consumer polled.
+    /// True if the case was found in the polls of a subscribed consumer.
     subscribed: bool,
 }
 
@@ -74,30 +75,30 @@ impl Case {
 pub struct Found {
     /// One of [`NAMES`].
     pub name: &'static str,
-    /// Why it is allowed; absent: it is not.
+    /// The reason why the anomaly is allowed; `None` if it is not.
     pub allowed: Option<&'static str>,
-    /// Every case of it, in the order of the history.
+    /// All cases of the anomaly, in history order.
     pub cases: Vec<Case>,
 }
 
-/// What a history shows.
+/// The result of checking a history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Verdict {
-    /// By name, what is not allowed first.
+    /// Sorted by name, with the disallowed anomalies first.
     pub found: Vec<Found>,
-    /// Polls of values that no operation sent: the polling operation, key and value. A history with such cannot be judged
-    /// as a whole.
+    /// Polls of values that no operation sent, as (operation, key, value). A history that has any cannot be
+    /// checked completely.
     pub unknown: Vec<(usize, Key, i64)>,
 }
 
 impl Verdict {
-    /// Whether nothing was found but what is allowed.
+    /// Returns true if all anomalies that were found are allowed.
     pub fn is_valid(&self) -> bool {
         self.found.iter().all(|found| found.allowed.is_some())
     }
 }
 
-/// Judges a history.
+/// Checks a history for anomalies.
 pub fn judge(history: &History, options: &Options) -> Verdict {
     let analysis = Analysis::new(history);
     let mut cases: BTreeMap<&'static str, Vec<Case>> = BTreeMap::new();
@@ -136,7 +137,7 @@ pub fn judge(history: &History, options: &Options) -> Verdict {
     }
     if options.ww_deps != Some(false) {
         for (name, cases) in cycles::find(&analysis, true) {
-            // What is there without the order of writes was told above.
+            // Cycles that exist without write-write edges were reported above.
             let known = options.ww_deps.is_none() && found.iter().any(|f: &Found| f.name == name);
             if !known {
                 note(&mut found, options, name, allowed(name, false).or(allowed_with_writes(name)), cases);
@@ -166,7 +167,7 @@ fn note(
     found.push(Found { name, allowed, cases });
 }
 
-/// Why Kafka allows an anomaly, if it does.
+/// Returns the reason why Kafka allows an anomaly, if it does.
 fn allowed(name: &str, subscribed: bool) -> Option<&'static str> {
     match name {
         "int-send-skip" => Some("records of several transactions are mixed in a partition"),
@@ -178,7 +179,7 @@ fn allowed(name: &str, subscribed: bool) -> Option<&'static str> {
     }
 }
 
-/// Why a cycle is allowed if the order of writes takes part in it.
+/// Returns the reason why a cycle that includes write-write edges is allowed, if it is.
 fn allowed_with_writes(name: &str) -> Option<&'static str> {
     matches!(name, "G1c" | "G1c-realtime").then_some("transactions do not isolate writes from each other")
 }

@@ -1,8 +1,8 @@
-//! Operations, and how they stand in a file.
+//! Operations, and the parser for history files.
 //!
-//! The form is that of Jepsen's histories for its Kafka workload: a map for an invocation, and later one for its
-//! completion, of the same `:process` and `:f`. The order of the file is the order of time. What breaks the form is
-//! refused with its place.
+//! The format is that of Jepsen's Kafka workload: a map for each invocation, and a later one with the same
+//! `:process` and `:f` for its completion. The file is in chronological order. Malformed input is rejected
+//! with its source location.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -11,31 +11,31 @@ use std::ops::Range;
 use crate::edn::{Form, Forms, Node};
 use crate::problem::Problem;
 
-/// What an operation's map says of it.
+/// The `:type` of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// It began.
+    /// The operation started.
     Invoke,
-    /// It happened.
+    /// The operation succeeded.
     Ok,
-    /// It did certainly not happen.
+    /// The operation definitely did not take effect.
     Fail,
-    /// Nobody knows whether it happened.
+    /// The outcome is unknown.
     Info,
 }
 
-/// What was asked for.
+/// The function (`:f`) of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum F {
     /// Sends only.
     Send,
     /// Polls only.
     Poll,
-    /// Both, or several, in a transaction.
+    /// Several sends and polls in a transaction.
     Txn,
-    /// The consumer takes these keys.
+    /// Assigns these keys to the consumer.
     Assign,
-    /// The consumer takes what its group gives it of the topics of these keys.
+    /// Subscribes the consumer to the topics of these keys.
     Subscribe,
     /// The client is torn down.
     Crash,
@@ -70,15 +70,15 @@ impl F {
     }
 }
 
-/// A topic-partition: its place in [`History::keys`].
+/// A topic-partition, as an index into [`History::keys`].
 pub type Key = usize;
 
-/// What a topic-partition is called in a file.
+/// The name of a topic-partition in a file.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum KeyName {
-    /// As Jepsen calls it.
+    /// Jepsen's form.
     Number(i64),
-    /// As Maelstrom calls it.
+    /// Maelstrom's form.
     Text(String),
 }
 
@@ -91,19 +91,18 @@ impl fmt::Display for KeyName {
     }
 }
 
-/// A part of a `:send`, `:poll` or `:txn`.
+/// A micro-operation: one element of a `:send`, `:poll` or `:txn`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Mop {
     /// A value for a key.
     Send {
         /// The topic-partition.
         key: Key,
-        /// Where it lies, if the client was told.
+        /// The offset, if the client received one.
         offset: Option<i64>,
-        /// The value.
         value: i64,
     },
-    /// What one poll returned: by key, offsets (if known) and values in the order in which they came.
+    /// The result of one poll: for each key, the offsets (if known) and values in the order received.
     Poll(Vec<(Key, Vec<Pair>)>),
 }
 
@@ -113,44 +112,43 @@ pub type Pair = (Option<i64>, i64);
 /// An invocation or a completion.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Op {
-    /// Where its map stands in the file, in bytes.
+    /// The byte range of the operation's map in the file.
     pub span: Range<usize>,
     /// The client.
     pub process: i64,
-    /// Invocation, or how it ended.
     pub kind: Kind,
-    /// What was asked for.
     pub f: F,
-    /// Of `:send`, `:poll` and `:txn`.
+    /// The micro-operations of a `:send`, `:poll` or `:txn`.
     pub mops: Vec<Mop>,
-    /// Of `:assign` and `:subscribe`.
+    /// The keys of an `:assign` or `:subscribe`.
     pub keys: Vec<Key>,
-    /// The keys that a rebalance named while it ran.
+    /// The keys involved in a rebalance during the operation.
     pub rebalanced: Vec<Key>,
-    /// The invocation's completion, the completion's invocation.
+    /// Index of the matching completion or invocation.
     pub other: usize,
 }
 
 impl Op {
-    /// Whether it sends or polls.
+    /// Returns true if the operation sends or polls.
     pub fn is_data(&self) -> bool {
         matches!(self.f, F::Send | F::Poll | F::Txn)
     }
 }
 
-/// All operations of all clients, in the order of time.
+/// All operations of all clients, in chronological order.
 #[derive(Clone, Debug, Default)]
 pub struct History {
-    /// Invocations and completions. What was still open at the end is closed there as [`Kind::Info`].
+    /// Invocations and completions. Operations that are still open at the end get a [`Kind::Info`] completion
+    /// there.
     pub ops: Vec<Op>,
     /// The topic-partitions, in the order in which the file names them.
     pub keys: Vec<KeyName>,
-    /// How many operations stood open at the end.
+    /// The number of operations that were still open at the end of the file.
     pub unclosed: usize,
 }
 
 impl History {
-    /// Reads a file: maps one after the other, or one vector of them.
+    /// Parses a sequence of maps, or a single vector of maps.
     pub fn parse(text: &str) -> Result<History, Problem> {
         let mut forms = Forms::new(text);
         let in_vector = forms.enter_vector();
@@ -170,15 +168,15 @@ impl History {
     }
 }
 
-/// A history that is being read.
+/// The state of parsing a history.
 #[derive(Default)]
 struct Reading {
     history: History,
-    /// How many maps were read, those of no client included.
+    /// The number of maps read so far, including those of non-client processes.
     maps: i64,
-    /// By process: its open invocation.
+    /// The open invocation of each process.
     open: BTreeMap<i64, usize>,
-    /// By key and value: the invocation that sends it.
+    /// The invocation that sends each key and value.
     sent: BTreeMap<(Key, i64), usize>,
     keys: Keys,
 }
@@ -210,8 +208,8 @@ impl Keys {
     fn all(&mut self, value: &Node<'_>) -> Result<Vec<Key>, Problem> {
         match &value.form {
             Form::Nil => Ok(Vec::new()),
-            Form::Set(all) | Form::Vector(all) | Form::List(all) => {
-                all.iter().map(|key| self.one(key)).collect()
+            Form::Set(items) | Form::Vector(items) | Form::List(items) => {
+                items.iter().map(|key| self.one(key)).collect()
             }
             other => {
                 let text = format!("found {}, expected a vector of keys", other.describe());
@@ -221,7 +219,7 @@ impl Keys {
     }
 }
 
-/// The keys of an operation's map that matter.
+/// The relevant fields of an operation's map.
 #[derive(Default)]
 struct Fields<'n, 't> {
     index: Option<&'n Node<'t>>,
@@ -281,7 +279,7 @@ impl Reading {
         }
         self.maps += 1;
         let process = needed(fields.process, node, "process")?;
-        // What is not a client, such as Jepsen's nemesis, is nothing to judge.
+        // Operations of non-client processes, such as Jepsen's nemesis, are not checked.
         let Form::Integer(process) = process.form else { return Ok(()) };
         let kind = word(needed(fields.kind, node, "type")?, KINDS)?;
         let f = word(needed(fields.f, node, "f")?, FUNCTIONS)?;
@@ -313,7 +311,7 @@ impl Reading {
         self.pair(text, node, op)
     }
 
-    /// Puts an invocation and its completion together.
+    /// Pairs an invocation with its completion.
     fn pair(&mut self, text: &str, node: &Node<'_>, mut op: Op) -> Result<(), Problem> {
         let place = self.history.ops.len();
         let line = |reading: &Reading, at: usize| line_of(text, reading.history.ops[at].span.start);
@@ -350,7 +348,7 @@ impl Reading {
             }
             began.other = place;
             op.other = open;
-            // Of what nobody heard the end, what was asked for is known.
+            // A failed or indeterminate completion without a value inherits that of its invocation.
             if op.mops.is_empty() && op.kind != Kind::Ok {
                 op.mops.clone_from(&began.mops);
             }
@@ -360,7 +358,8 @@ impl Reading {
         Ok(())
     }
 
-    /// A value is sent once to a key: otherwise nobody can say whose it is that was polled.
+    /// Checks that each value is sent to a key only once. Otherwise the writer of a polled value would be
+    /// ambiguous.
     fn sends_once(&mut self, text: &str, node: &Node<'_>, op: &Op) -> Result<(), Problem> {
         let own = if op.kind == Kind::Invoke { self.history.ops.len() } else { op.other };
         let mut within: Vec<(Key, i64)> = Vec::new();
@@ -386,7 +385,7 @@ impl Reading {
         Ok(())
     }
 
-    /// Closes what is open: nobody heard how it ended.
+    /// Completes the operations that are still open as indeterminate.
     fn finish(mut self) -> History {
         self.history.unclosed = self.open.len();
         self.history.keys = self.keys.names;
@@ -400,7 +399,7 @@ impl Reading {
     }
 }
 
-/// The line of a place in a text, from 1.
+/// Returns the 1-based line number of a byte offset.
 pub fn line_of(text: &str, at: usize) -> usize {
     text.as_bytes()[..at.min(text.len())].iter().filter(|byte| **byte == b'\n').count() + 1
 }
@@ -412,15 +411,15 @@ fn needed<'n, 't>(field: Option<&'n Node<'t>>, op: &Node<'_>, name: &str) -> Res
     })
 }
 
-/// One of some keywords.
+/// Parses a keyword from a fixed set.
 fn word<T: Copy>(node: &Node<'_>, known: &[(&str, T)]) -> Result<T, Problem> {
     if let Form::Keyword(name) = node.form
-        && let Some((_, word)) = known.iter().find(|(known, _)| *known == name)
+        && let Some((_, value)) = known.iter().find(|(known, _)| *known == name)
     {
-        return Ok(*word);
+        return Ok(*value);
     }
     let all: Vec<String> = known.iter().map(|(name, _)| format!(":{name}")).collect();
-    let (last, rest) = all.split_last().expect("there are some");
+    let (last, rest) = all.split_last().expect("the set of keywords is not empty");
     let text = format!("found {}, expected {} or {last}", node.form.describe(), rest.join(", "));
     let problem = Problem::new(node.span.clone(), text);
     let near = match node.form {
@@ -567,7 +566,7 @@ fn rebalanced(log: &Node<'_>, keys: &mut Keys) -> Result<Vec<Key>, Problem> {
     Ok(all)
 }
 
-/// The keyword of a function.
+/// Returns the keyword of a function.
 pub fn function(f: F) -> String {
     let known = FUNCTIONS.iter().find(|(_, known)| *known == f);
     known.map_or(String::new(), |(name, _)| format!(":{name}"))

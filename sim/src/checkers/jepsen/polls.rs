@@ -1,8 +1,9 @@
-//! `poll-skip` and `nonmonotonic-poll`: a process goes on where its last poll of a key ended, neither behind values that
-//! it did not poll nor before the one that it polled last.
+//! `poll-skip` and `nonmonotonic-poll`: a process must continue where its last poll of a key ended, without
+//! skipping or repeating values.
 //!
-//! Where a process is, is what its last successful poll of the key told. What failed or is in doubt is compared, and
-//! leaves the position as it was: the same consumer must do it again. An assignment without the key forgets it.
+//! A process's position comes from its last successful poll of the key. Failed and indeterminate polls are
+//! checked but do not advance the position, because the same consumer must repeat them. An assignment without
+//! the key clears the position.
 
 use std::collections::BTreeMap;
 
@@ -13,13 +14,13 @@ use super::ops::{F, Key, Kind, Op};
 /// A process's consumer.
 #[derive(Default)]
 struct Consumer {
-    /// By key: the last operation that polled it, and the last value it got.
+    /// For each key: the last operation that polled it, and the last value received.
     last: BTreeMap<Key, (usize, Option<i64>)>,
-    /// It takes what a group gives it.
+    /// True if a group assigns its partitions.
     subscribed: bool,
 }
 
-/// What was skipped, and what goes back.
+/// Returns the skips and the nonmonotonic polls.
 pub fn find(analysis: &Analysis<'_>) -> (Vec<Case>, Vec<Case>) {
     let mut consumers: BTreeMap<i64, Consumer> = BTreeMap::new();
     let (mut skips, mut backward) = (Vec::new(), Vec::new());

@@ -1,12 +1,12 @@
-//! `precommitted-read`: an operation polled a value that it had sent itself. In Kafka nobody sees what a transaction
-//! writes before it is committed, its own consumer included.
+//! `precommitted-read`: an operation polled a value that it had sent itself. In Kafka, a transaction's writes
+//! are invisible until it commits, even to its own consumer.
 
 use std::collections::BTreeSet;
 
 use super::Case;
 use super::analysis::{Analysis, polls, sends};
 
-/// Every operation that did so, once for each key.
+/// Returns every such operation, once for each key.
 pub fn find(analysis: &Analysis<'_>) -> Vec<Case> {
     let mut cases = Vec::new();
     for (at, op) in analysis.completions() {

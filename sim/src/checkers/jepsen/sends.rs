@@ -1,4 +1,4 @@
-//! `nonmonotonic-send`: what a process sends later to a key lies behind what it sent before.
+//! `nonmonotonic-send`: a process's later sends to a key must come after its earlier ones in the log.
 
 use std::collections::BTreeMap;
 
@@ -6,10 +6,10 @@ use super::Case;
 use super::analysis::{Analysis, sends};
 use super::ops::{F, Key, Kind};
 
-/// By key: the last operation of a process that sent to it, and the last value.
+/// For each key: a process's last operation that sent to it, and the last value.
 type Last = BTreeMap<Key, (usize, i64)>;
 
-/// Every send that lies before the process's last one.
+/// Returns every send that precedes the process's previous send in the log.
 pub fn find(analysis: &Analysis<'_>) -> Vec<Case> {
     let mut processes: BTreeMap<i64, Last> = BTreeMap::new();
     let mut cases = Vec::new();

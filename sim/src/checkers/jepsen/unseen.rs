@@ -1,13 +1,13 @@
-//! `unseen`: what was acknowledged was never polled, up to the end of the history.
+//! `unseen`: an acknowledged value was not polled before the end of the history.
 //!
-//! A history that ends with a reader of everything shows by this what nobody can read any more. One that just stops shows
-//! what nobody had read yet.
+//! If the history ends with a final read of all keys, these values are no longer readable. Otherwise they may
+//! just not have been read yet.
 
 use super::Case;
 use super::analysis::{Analysis, sends};
 use super::ops::Kind;
 
-/// Every acknowledged value that no poll returned.
+/// Returns every acknowledged value that no poll returned.
 pub fn find(analysis: &Analysis<'_>) -> Vec<Case> {
     let mut cases = Vec::new();
     for (at, op) in analysis.completions().filter(|(_, op)| op.kind == Kind::Ok) {

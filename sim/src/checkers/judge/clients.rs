@@ -1,4 +1,4 @@
-//! What clients tell: what was written, read, committed and owned.
+//! Handles client events: writes, reads, commits and assignments.
 
 use std::sync::Arc;
 
@@ -12,29 +12,29 @@ use crate::checkers::evidence::resends::Reset;
 use crate::checkers::history::{FinalRead, Message, PartitionIndex};
 use crate::checkers::transactions::{Fate, Reader};
 
-/// A client's process, as far as checkers care.
+/// The properties of a client process that the checkers need.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Who {
-    /// Its place among all clients.
+    /// Index among all client processes.
     pub place: usize,
-    /// Its index among the producers.
+    /// Index among the producers.
     pub producer: Option<u32>,
-    /// It writes in transactions.
+    /// True if the client writes in transactions.
     pub transactional: bool,
-    /// It reads committed transactions only.
+    /// True for `isolation.level=read_committed`.
     pub reads_committed: bool,
 }
 
 const NOT_READ: FinalRead = FinalRead { start: 0, end: 0, complete: false };
 
-/// The messages of the scenario's producers among records, with their offsets.
+/// Returns the offsets and messages of the records that the scenario's producers wrote.
 fn messages(records: &[PolledRecord]) -> impl Iterator<Item = (i64, Message)> + Clone {
     let known = records.iter().filter(|r| r.message.client != MessageId::FOREIGN);
     known.map(|r| (r.offset, Message { client: r.message.client, number: r.message.number }))
 }
 
 impl Judge {
-    /// Hears what a client said.
+    /// Handles an event of a client.
     #[inline(always)]
     pub fn client_event(&mut self, who: Who, event: &ClientEvent) {
         match event {
@@ -121,7 +121,7 @@ impl Judge {
         }
     }
 
-    /// A client's process is gone: nobody will hear how its transaction ended.
+    /// Records the exit of a client process. The outcome of its open transaction stays unknown.
     pub fn client_gone(&mut self, place: usize) {
         self.note_owners_across_deletion();
         self.transactions.ended(place, Fate::Open);
@@ -177,7 +177,7 @@ impl Judge {
                 self.replicas.read(&polled.partition, last.offset + 1);
             }
             let transactions = &self.transactions;
-            // Of a record that nobody lived to hear acknowledged, who wrote it is not known.
+            // If a producer exited before the acknowledgement, the transaction of its record is unknown.
             let unknown = !transactions.writes_to(topic);
             let matters =
                 |offset| !who.reads_committed || transactions.is_committed(at, offset).unwrap_or(unknown);
@@ -196,7 +196,7 @@ impl Judge {
         self.history.read_all(at, messages(&polled.records));
     }
 
-    /// Hears what the reader at the end said.
+    /// Handles an event of the final reader.
     pub fn reader_event(&mut self, event: &ClientEvent) {
         match event {
             ClientEvent::PositionReset { partition, to, .. } => {
@@ -227,13 +227,13 @@ impl Judge {
         self.history.finally_read_all(at, messages(records));
     }
 
-    /// A partition holds these records now: as if the reader at the end had read it.
+    /// Records the contents of a partition as if the final reader had read them.
     pub fn finally_holds(&mut self, topic: &str, partition: i32, records: &[PolledRecord], read: FinalRead) {
         self.final_records(topic, partition, records);
         self.final_reads.insert((topic.to_owned(), partition), read);
     }
 
-    /// What producers that run have sent without waiting for an answer is not judged before it can have arrived.
+    /// Excludes `acks=0` messages of running producers that may still be in flight.
     pub fn leave_out_on_the_way(&mut self, runs: impl Fn(&str) -> bool) {
         let producers = &self.settings.producers;
         self.history
@@ -244,19 +244,20 @@ impl Judge {
         self.final_reads.entry((at.topic.to_string(), at.partition)).or_insert(NOT_READ)
     }
 
-    /// How far the reader at the end has come in a partition.
+    /// Returns the progress of the final read in a partition.
     pub fn finally_read(&self, topic: &str, partition: i32) -> Option<FinalRead> {
         self.final_reads.get(&(topic.to_owned(), partition)).copied()
     }
 
-    /// What was not read to its high watermark was not read to its end, whatever the reader could see.
+    /// Marks a final read as incomplete because it stopped below the high watermark, even if the reader saw
+    /// an end.
     pub fn finally_cut_short(&mut self, topic: &str, partition: i32) {
         if let Some(read) = self.final_reads.get_mut(&(topic.to_owned(), partition)) {
             read.complete = false;
         }
     }
 
-    /// Judges the history by what the reader at the end has found.
+    /// Checks the history against the results of the final read.
     pub fn judge_history(&mut self) {
         let reads = std::mem::take(&mut self.final_reads);
         let read = |partition: (String, i32)| reads.get(&partition).copied().unwrap_or(NOT_READ);
@@ -269,13 +270,13 @@ impl Judge {
         self.final_reads = reads;
     }
 
-    /// The acknowledged messages that the final read missed.
+    /// Returns the acknowledged messages that the final read did not find.
     pub fn lost_messages(&self) -> Vec<Message> {
         let read = |topic: &str, partition| self.finally_read(topic, partition).unwrap_or(NOT_READ);
         self.history.lost_messages(read)
     }
 
-    /// How many of a producer's messages are lost, and how many are there again.
+    /// Returns the numbers of lost and of duplicated messages of a producer.
     pub fn lost_and_duplicated(&self, producer: u32) -> (u64, u64) {
         (self.history.lost(producer), self.history.duplicated(producer))
     }

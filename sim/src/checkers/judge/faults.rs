@@ -10,12 +10,14 @@ use crate::world::{ProcEvent, SimTime};
 const METADATA_TOPIC: &str = "__cluster_metadata";
 
 impl Judge {
-    /// Sets whether the following faults are chosen so that `min.insync.replicas` and the quorum keep all data.
-    pub fn covered(&mut self, covered: bool) {
-        self.covered = covered;
+    /// Sets whether the following faults are chosen so that `min.insync.replicas` and the quorum keep all
+    /// data.
+    pub fn covered(&mut self, is_covered: bool) {
+        self.covered = is_covered;
     }
 
-    /// Records an event of a node's process or disk. `lied`: its host has reported syncs that wrote nothing.
+    /// Handles an event of a node's process or disk. `lying_syncs` is true if its host has acknowledged syncs
+    /// that wrote nothing.
     pub fn node_process(&mut self, id: i32, event: &ProcEvent, lied: bool) {
         self.replicas.process_event(id, event);
         match event {
@@ -47,7 +49,7 @@ impl Judge {
     }
 
     fn disk_fault(&mut self, id: i32, kind: FaultKind) {
-        // Chaos does not know what a lying disk has lost.
+        // The nemesis cannot know what a disk with lying syncs has lost.
         let covered = self.covered && kind != FaultKind::LyingSyncs;
         let fault = DiskFault { kind, at: self.replicas.clock.now, covered };
         self.replicas.disk_fault(id, fault);
@@ -66,7 +68,7 @@ impl Judge {
         }
     }
 
-    /// Records a committed change of a partition, as an event or a new controller's image has it.
+    /// Records a committed change of a partition, taken from an event or from a new controller's image.
     pub fn changed(
         &mut self,
         at: SimTime,
@@ -114,7 +116,7 @@ impl Judge {
     }
 }
 
-/// Returns the partition in whose directory a file is.
+/// Returns the partition whose directory contains the file at `path`.
 fn partition_of_file(path: &str) -> Option<TopicPartition> {
     let (topic, number) = path.rsplit('/').nth(1)?.rsplit_once('-')?;
     Some(TopicPartition::new(topic, number.parse().ok()?))

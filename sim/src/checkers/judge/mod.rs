@@ -1,7 +1,8 @@
-//! The judge owns the checkers and the evidence, and decides for each finding whether it is a broken guarantee.
+//! `Checkers` owns all checkers and the evidence, and decides for each finding whether it violates a
+//! guarantee.
 //!
-//! It hears what nodes and clients tell, each with its place among those that are known ([`Who`]). Who they are in the
-//! scenario, what is counted and what a class is told are the observer's business (`sim/src/runner/observer.rs`).
+//! Nodes and clients are identified here by id or index (`ClientInfo`). Their names in the scenario, the
+//! statistics and the timeline belong to the observer (`sim/src/runner/observer.rs`).
 
 mod clients;
 mod exemptions;
@@ -37,43 +38,43 @@ use crate::world::SimTime;
 pub use clients::Who;
 pub use nodes::Nodes;
 
-/// Something that a checker found, with how often.
+/// All violations of one checker with the same subject and cause.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Finding {
-    /// The first of them.
+    /// The first occurrence.
     pub breach: Breach,
-    /// Why the configuration did not rule it out; absent: it did.
+    /// The reason why the configuration does not rule this out; `None` if a guarantee is violated.
     pub excuse: Option<Excuse>,
-    /// The events that show `excuse` for the first of them, as sentences.
+    /// The events that justify the exemption of the first occurrence, as sentences.
     pub evidence: Option<String>,
-    /// When the first of them was found.
+    /// The time of the first occurrence.
     pub at: SimTime,
-    /// How many.
+    /// The number of occurrences.
     pub count: u64,
 }
 
 impl Finding {
-    /// Whether another one tells of the same, however it came to it.
+    /// Returns true if both findings have the same checker and subject, whatever their causes.
     pub fn is_like(&self, other: &Finding) -> bool {
         (self.breach.checker, &self.breach.subject) == (other.breach.checker, &other.breach.subject)
     }
 
-    /// Whether a scenario file means it by this name. Files of release 0.1.0 call an aborted record that somebody read who
-    /// had asked for uncommitted ones `precommitted-read`.
+    /// Returns true if `name` in a scenario file refers to this finding. Files from release 0.1.0 use
+    /// `precommitted-read` for an aborted record that a `read_uncommitted` consumer read.
     pub fn is_called(&self, name: &str) -> bool {
         let asked =
             (self.breach.checker, self.excuse) == (Checker::AbortedRead, Some(Excuse::ReadsUncommitted));
         name == self.breach.checker.name() || asked && name == Checker::PrecommittedRead.name()
     }
 
-    /// A line of the timeline.
+    /// Returns the finding's line in the timeline.
     pub fn headline(&self) -> String {
         let promised = if self.excuse.is_none() { ", guarantee broken" } else { "" };
         format!("{} on {}{promised}", self.breach.checker, self.breach.subject)
     }
 }
 
-/// The checkers of a run, what was promised, and what was found.
+/// The checkers of a run, with their evidence and findings.
 #[derive(Clone)]
 pub struct Judge {
     history: History,
@@ -83,7 +84,7 @@ pub struct Judge {
     replicas: Replicas,
     incarnations: Incarnations,
     quorum: Quorum,
-    /// What groups own and commit.
+    /// Partition ownership and committed offsets of consumer groups.
     pub groups: Groups,
     /// The settings that guarantees depend on.
     pub settings: Settings,
@@ -102,18 +103,16 @@ pub struct Judge {
     real_nodes: Option<RealNodeEvidence>,
     /// The brokers that have started and are still opening their logs.
     loading: SortedSet<i32>,
-    /// Faults are chosen so that enough other nodes keep the data.
+    /// True while faults are chosen so that enough other nodes keep the data.
     covered: bool,
-    /// What was found.
     pub findings: Vec<Finding>,
-    /// Which nodes there were when they were last asked what they know ([`World::comings`](crate::world::World::comings)).
+    /// The process generation of the world at the last poll of the brokers' configuration.
     asked: Option<u64>,
-    /// Nothing is checked: what the rest of a run costs.
+    /// Disables all checks, to measure the cost of the rest of a run.
     unchecked: bool,
 }
 
 impl Judge {
-    /// Of a scenario that has not begun.
     pub fn new(scenario: &Scenario) -> Judge {
         let mut history = History::default();
         for (number, keys) in scenario.producer_keys().into_iter().enumerate() {
@@ -162,32 +161,32 @@ impl Judge {
         self.groups.now = now;
     }
 
-    /// Declares that the nodes are real ones. Exemptions then rest on what clients and the metadata show.
+    /// Declares that the nodes are real ones. Exemptions then rely on what clients and the metadata show.
     pub fn on_real_nodes(&mut self) {
         self.real_nodes.get_or_insert_default();
     }
 
-    /// From now on nothing is checked. Only a benchmark wants that.
+    /// Disables all checks. Intended only for benchmarks.
     pub fn check_nothing(&mut self) {
         self.unchecked = true;
     }
 
-    /// The place of a partition in the history, if it has one.
+    /// Returns the index of a partition in the history, if it is known.
     pub fn find(&self, topic: &str, partition: i32) -> Option<PartitionIndex> {
         self.history.find(topic, partition)
     }
 
-    /// The topic of a place in the history.
+    /// Returns the topic of a partition in the history.
     pub fn topic_of(&self, place: PartitionIndex) -> String {
         self.history.name(place).0
     }
 
-    /// Whether a topic of this name was ever deleted, and with it the offsets of its groups.
+    /// Returns true if a topic of this name was ever deleted, which also deletes its groups' offsets.
     pub fn was_deleted(&self, topic: &str) -> bool {
         self.deletions.of(topic).is_some()
     }
 
-    /// The offsets between two at which messages lie that are not known to be aborted.
+    /// Returns the offsets in `from..to` that hold messages not known to be aborted.
     pub fn messages_between(
         &self,
         at: PartitionIndex,
@@ -198,13 +197,13 @@ impl Judge {
         known.filter(move |offset| self.transactions.is_committed(at, *offset) != Some(false))
     }
 
-    /// The place of a partition in the history; new ones are added.
+    /// Returns the index of a partition in the history, and adds the partition if it is new.
     pub fn place(&mut self, topic: &str, partition: i32) -> PartitionIndex {
         self.history.partition(topic, partition)
     }
 
-    /// Takes what checkers have found since the last call, and judges it. The findings that are new begin at the place that
-    /// is given; more of the same kind on the same subject only count.
+    /// Turns the violations detected since the last call into findings, and returns the index of the first
+    /// new finding. A violation that matches an existing finding only increments its count.
     #[cold]
     #[inline(never)]
     pub fn settle(&mut self, at: SimTime) -> usize {
@@ -224,7 +223,7 @@ impl Judge {
         known
     }
 
-    /// Whether a checker has found something that was not judged yet.
+    /// Returns true if a checker has a violation that `collect_findings` has not processed yet.
     #[inline]
     pub fn is_broken(&self) -> bool {
         self.history.has_anomalies()
@@ -252,7 +251,7 @@ impl Judge {
         }
     }
 
-    /// What is open in logs although no coordinator will end it.
+    /// Reports the transactions that are open in a log although no coordinator will end them.
     pub fn hanging(&mut self, at: SimTime, hanging: &Hanging) {
         for (partition, producer, since) in hanging.found() {
             self.found(at, words::hanging(partition, *producer, *since));

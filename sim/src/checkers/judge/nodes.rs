@@ -15,22 +15,21 @@ use crate::checkers::replicas::replication_quorum_superset::LeaderIsr;
 use crate::checkers::{Breach, Checker, Excuse, Subject};
 use crate::world::{ProcId, World};
 
-/// The nodes of the scenario, each by its id, as they are now.
+/// A view of the scenario's nodes, by id.
 #[derive(Clone, Copy)]
 pub struct Nodes<'a> {
-    /// Where their processes live.
     pub world: &'a World,
-    /// Their processes.
+    /// The process of each node.
     pub procs: &'a SortedMap<i32, ProcId>,
 }
 
 impl<'a> Nodes<'a> {
-    /// A node, if it runs.
+    /// Returns a node if it is running.
     pub fn get(self, id: i32) -> Option<&'a Node> {
         self.world.node(*self.procs.get(&id)?)
     }
 
-    /// The brokers whose registered process is the one that runs.
+    /// Returns the brokers whose running process is the registered one.
     fn registered_and_running(self, image: &MetadataImage) -> Vec<i32> {
         let runs = |id: &i32| {
             let registered = image.broker(*id).map(|known| known.incarnation_id);
@@ -41,7 +40,8 @@ impl<'a> Nodes<'a> {
 }
 
 impl Judge {
-    /// Whether a node speaks of a topic that is gone, and which one is gone since it spoke.
+    /// Tracks topic incarnations. Returns whether the event concerns a deleted topic, and the name of a topic
+    /// whose deletion it reveals.
     pub fn speaks_of(&mut self, id: i32, event: &Event) -> (bool, Option<Arc<str>>) {
         let gone = self.incarnations.hear(id, event);
         if let Some(topic) = &gone {
@@ -60,7 +60,7 @@ impl Judge {
         past
     }
 
-    /// A topic was deleted. There may be another one of its name already.
+    /// Handles the deletion of a topic. A new topic of the same name may exist already.
     fn topic_gone(&mut self, topic: &Arc<str>) {
         let ends = self.replicas.partitions(topic).iter().map(|partition| partition.highest_offset());
         self.deletions.deleted(topic, ends, self.replicas.clock.moment());
@@ -73,8 +73,8 @@ impl Judge {
         self.settings.topic_deleted(topic);
     }
 
-    /// Hears that a log has grown, or that its high watermark has moved: only the invariants of replicas care. Whether
-    /// one of them is broken.
+    /// Fast path for appends and high watermark changes, which only the replica invariants need. Returns true
+    /// if one of them is violated.
     #[inline(always)]
     pub fn replication(&mut self, nodes: Nodes<'_>, id: i32, event: &Event) -> bool {
         if !self.unchecked && !self.is_of_deleted_topic(id, event) {
@@ -84,7 +84,7 @@ impl Judge {
         self.replicas.is_broken()
     }
 
-    /// Hears what a node said of something that is there.
+    /// Handles a node's event that does not concern a deleted topic.
     pub fn node_event(&mut self, nodes: Nodes<'_>, id: i32, event: &Event) {
         self.look_at_settings(nodes);
         if !self.unchecked {
@@ -116,7 +116,7 @@ impl Judge {
                 self.transactions.producer(transactional_id, *producer_id);
             }
             Event::TransactionMarkerAppended { partition, producer_id, commit, offset, .. }
-                // One that does not know yet that it leads no more appends what its log will lose again.
+                // A deposed leader that has not noticed yet appends markers that it will truncate later.
                 if !partition.topic.starts_with("__") && !self.replicas.was_succeeded(id, partition) =>
             {
                 let at = self.history.partition(&partition.topic, partition.partition);
@@ -166,7 +166,8 @@ impl Judge {
         }
     }
 
-    /// Which brokers have heard of settings that were changed. Once all have, only one that starts again may not.
+    /// Polls which brokers have applied changed settings. Once all have, only a restarted broker can be
+    /// outdated again.
     #[inline]
     fn look_at_settings(&mut self, nodes: Nodes<'_>) {
         if self.asked == Some(nodes.world.comings()) && !self.is_asking_around() {
@@ -185,13 +186,15 @@ impl Judge {
         }
     }
 
-    /// Whether each step may change what brokers know of changed settings: while they hear of one.
+    /// Returns true while a configuration change is propagating, so that any step may change a broker's view
+    /// of it.
     pub fn is_asking_around(&self) -> bool {
         self.raise.is_spreading()
     }
 
-    /// Whether a leader commits by a `min.insync.replicas` that was raised without its knowing. Then an eligible replica
-    /// may lack what is committed now, and whatever is lost of that later has the same reason.
+    /// Returns an exemption if the leader is committing under a `min.insync.replicas` that has since been
+    /// raised. An eligible replica may then lack the committed records, and a later loss of them has the same
+    /// cause.
     pub(super) fn committed_too_early(&mut self, breach: &Breach) -> Option<Exemption> {
         let Subject::Partition(topic, partition) = &breach.subject else { return None };
         let eligible = breach.checker == Checker::LeaderCandidateCompleteness;
@@ -210,7 +213,7 @@ impl Judge {
         Some(Excuse::MinIsrRaised.because(evidence))
     }
 
-    /// What a leader of the quorum commits is compared with what the other voters have flushed.
+    /// Compares the quorum leader's high watermark with what the voters have flushed.
     fn metadata_committed(&mut self, nodes: Nodes<'_>, id: i32, high_watermark: i64) {
         let Some(raft) = nodes.get(id).map(|node| node.raft()).filter(|raft| raft.is_leader()) else {
             return;
@@ -234,7 +237,7 @@ impl Judge {
         }
     }
 
-    /// The features that the cluster has now.
+    /// Records the cluster's current features.
     pub fn features(&mut self, image: &MetadataImage) {
         let features = &image.features;
         let now = self.replicas.clock.now;
@@ -242,7 +245,8 @@ impl Judge {
         self.replicas.eligible_leader_replicas(features.elr_enabled());
     }
 
-    /// What an earlier controller committed with its last breath was told by nobody: the topics that are gone.
+    /// Catches up with changes that the previous controller committed without emitting an event. Returns the
+    /// deleted topics.
     pub fn controller_activated(&mut self, nodes: Nodes<'_>, image: &MetadataImage) -> Vec<Arc<str>> {
         let topics = image.topics.iter().map(|topic| (&topic.name, topic.id));
         let gone = self.incarnations.refreshed(topics);
@@ -254,7 +258,7 @@ impl Judge {
         gone
     }
 
-    /// A partition's state, as a new controller knows it.
+    /// Applies a partition's state from a new controller's image.
     pub fn refreshed(&mut self, at: &TopicPartition, state: &PartitionState) {
         self.check_for_lost_metadata(at, state);
         let known =
@@ -265,7 +269,8 @@ impl Judge {
         self.replicas.refreshed(at, state);
     }
 
-    /// Once all that happened is heard, what leaders take to be in sync is asked of them, if anything has changed.
+    /// Compares the leaders' ISRs with the controller's if either has changed. Called after all events of a
+    /// step have been handled.
     #[inline]
     pub fn compare_isrs(&mut self, nodes: Nodes<'_>) -> bool {
         self.look_at_settings(nodes);
@@ -281,7 +286,8 @@ impl Judge {
         self.finish_loading(nodes);
         let incarnations = &self.incarnations;
         self.replicas.compare(|broker, at| {
-            // Who still leads a topic that is gone says nothing of the next one of its name, whose epochs begin anew.
+            // The leader of a deleted topic is irrelevant to the new topic of that name, whose epochs
+            // restart.
             if !incarnations.is_present(broker, at) {
                 return None;
             }
@@ -300,7 +306,7 @@ impl Judge {
         true
     }
 
-    /// Checks the brokers that have opened their last log for logs that are missing.
+    /// Checks the brokers that have finished loading for missing logs.
     fn finish_loading(&mut self, nodes: Nodes<'_>) {
         let is_loading =
             |id: i32| nodes.get(id).is_none_or(|node| node.replicas().is_some_and(|r| r.is_loading()));

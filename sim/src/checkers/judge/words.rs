@@ -1,11 +1,11 @@
-//! What clients' history shows, in words.
+//! Converts anomalies of the client history and of transactions into violations with a description.
 
 use super::Judge;
 use crate::checkers::history::{Anomaly, Message};
 use crate::checkers::transactions::Finding;
 use crate::checkers::{Breach, Checker, Detail, Excuse};
 
-/// A transaction that is open for ever.
+/// Describes a transaction that will never end.
 pub(super) fn hanging((topic, partition): &(String, i32), producer: i64, since: i64) -> Breach {
     let text = format!(
         "A transaction of producer {producer} has been open in {topic}-{partition} since offset {since}. No coordinator will end it, so consumers that read only committed records wait for ever."
@@ -17,7 +17,7 @@ pub(super) fn hanging((topic, partition): &(String, i32), producer: i64, since: 
 }
 
 impl Judge {
-    /// Who reads uncommitted records may read what was aborted: that is told apart.
+    /// Describes a transaction anomaly. It is exempt if a `read_uncommitted` consumer read the record.
     pub(super) fn of_transaction(&self, finding: &Finding) -> Breach {
         let Finding { checker, at, offset, transaction: (whose, number), uncommitted, outcome } = finding;
         let reader = if *uncommitted {
@@ -86,7 +86,7 @@ impl Judge {
                 (Checker::Unseen, partition, offset, text)
             }
         };
-        // A leader that acknowledges nothing tells no offset.
+        // With `acks=0`, no offset is known.
         let seen = if *offset < 0 { checker.saw(text) } else { checker.saw_at(*offset, text) };
         let detail = match anomaly {
             Anomaly::InconsistentOffset { first, second, .. } => Detail::TwoMessages(*first, *second),

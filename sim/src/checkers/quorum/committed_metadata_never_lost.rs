@@ -1,28 +1,30 @@
-//! `CommittedMetadataNeverLost`: a new leader of the quorum has everything that was committed before it, and nobody cuts
-//! off what it knows to be committed.
+//! `CommittedMetadataNeverLost`: a new quorum leader has all previously committed records, and no node
+//! truncates records that it knows to be committed.
 //!
-//! `LeaderHasAllAckedValues` and `AckedValueNotLost` of Vanlightly/kafka-tlaplus
-//! (kraft/kip_996/kraft_kip_996_properties.tla). KafkaRaftClient takes the second for fatal, too.
+//! These are `LeaderHasAllAckedValues` and `AckedValueNotLost` of Vanlightly/kafka-tlaplus
+//! (kraft/kip_996/kraft_kip_996_properties.tla). `KafkaRaftClient` also treats a violation of the second as
+//! fatal.
 
 use crate::checkers::{Checker, Seen};
 use wire::sorted::SortedMap;
 
-/// How far the metadata log is committed.
+/// The committed end of the metadata log.
 #[derive(Clone, Debug, Default)]
 pub struct Committed {
     end: i64,
     epoch: i32,
-    /// By earlier epoch: how far it was committed at its end. Only since a node last lost something: after that, epochs
-    /// may begin again.
+    /// The committed end at the close of each earlier epoch. Cleared when a node loses data, because epochs
+    /// may then repeat.
     earlier: SortedMap<i32, i64>,
-    /// By node: what it knows of it.
+    /// The high watermark that each node knows.
     known: SortedMap<i32, i64>,
 }
 
 impl Committed {
-    /// A node won an election with a log that ends at `start`.
+    /// Checks a node that won an election with a log that ends at `start`.
     pub fn won(&mut self, node: i32, epoch: i32, start: i64) -> Option<Seen> {
-        // A vote that was long on its way makes a leader of an epoch that is over. It owes only what came before it.
+        // A delayed vote can elect the leader of an epoch that is already over. That leader needs only the
+        // records committed before its epoch.
         let before = self.earlier.range(..epoch).next_back().filter(|_| epoch < self.epoch);
         if start >= before.map_or(self.end, |(_, end)| *end) {
             return None;
@@ -33,10 +35,10 @@ impl Committed {
         )))
     }
 
-    /// A node's high watermark moved on; `newest` is the newest epoch with its leader.
+    /// Records a node's new high watermark. `newest` is the newest epoch and its leader.
     pub fn advanced(&mut self, node: i32, high_watermark: i64, newest: Option<(i32, i32)>) {
         self.known.insert(node, high_watermark);
-        // Only a leader of the newest epoch moves what is committed; others hear of it later.
+        // Only the leader of the newest epoch advances the committed end; the other nodes learn of it later.
         if let Some((epoch, leader)) = newest
             && leader == node
             && epoch >= self.epoch
@@ -49,7 +51,7 @@ impl Committed {
         }
     }
 
-    /// A node cut its log.
+    /// Checks a truncation of a node's log.
     pub fn truncated(&mut self, node: i32, to: i64) -> Option<Seen> {
         let known = self.known.get_mut(&node).filter(|known| to < **known)?;
         let before = std::mem::replace(known, to);
@@ -59,7 +61,7 @@ impl Committed {
         ))
     }
 
-    /// A node does not have all that it had, and knows no more what of it was committed.
+    /// Forgets the high watermark of a node that has lost data.
     pub fn forget(&mut self, node: i32) {
         self.known.remove(&node);
         self.earlier.clear();

@@ -1,16 +1,16 @@
-//! `ElectionSafety`: at most one leader in an epoch, and nobody sees another one.
+//! `ElectionSafety`: there is at most one leader in an epoch, and all nodes agree on it.
 //!
 //! Raft, figure 3; `NeverTwoLeadersInSameEpoch` of Vanlightly/kafka-tlaplus (kraft/kip_996/kraft_kip_996_properties.tla).
 
 use crate::checkers::{Checker, Detail, Seen};
 use wire::sorted::SortedMap;
 
-/// By epoch: who leads.
+/// The leader of each epoch.
 #[derive(Clone, Debug, Default)]
 pub struct Leaders(SortedMap<i32, i32>);
 
 impl Leaders {
-    /// A node leads an epoch, as it says itself or as another heard.
+    /// Records the leader of an epoch, as reported by the leader itself or by another node.
     pub fn leads(&mut self, leader: i32, epoch: i32) -> Option<Seen> {
         match self.0.insert(epoch, leader) {
             Some(other) if other != leader => Some(
@@ -22,7 +22,7 @@ impl Leaders {
         }
     }
 
-    /// The newest epoch that has a leader, and who it is.
+    /// Returns the newest epoch that has a leader, and that leader.
     pub fn newest(&self) -> Option<(i32, i32)> {
         self.0.last_key_value().map(|(epoch, leader)| (*epoch, *leader))
     }

@@ -1,52 +1,52 @@
-//! `FlushedBeforeCounted`: what the quorum's leader commits is durable on a majority of the voters.
+//! `FlushedBeforeCounted`: records that the quorum leader commits are durable on a majority of the voters.
 //!
-//! KIP-595: a voter flushes what it has appended before it fetches again, and the leader finishes its own flush before it
-//! handles the next Fetch. Only a leader that is the single voter commits before its flush. Evaluated when the leader
-//! commits, for the voters that run; a follower that is down, or lost its power or its disk before, counts as flushed.
-//! While voters come and go (KIP-853) a majority of one voter fewer is enough.
+//! In KIP-595, a voter flushes its appends before it fetches again, and the leader finishes its own flush
+//! before it handles the next Fetch. Only a leader that is the sole voter commits before its flush. The check
+//! runs when the leader commits and covers the running voters; a follower that is down, or has lost its power
+//! or disk before, counts as flushed. While the voter set can change (KIP-853), a majority of one voter fewer
+//! is enough.
 
 use crate::checkers::{Checker, Seen};
 use wire::sorted::SortedMap;
 
-/// A voter's log as it is now.
+/// The current state of a voter's log.
 #[derive(Clone, Copy, Debug)]
 pub struct Voter {
-    /// Its id.
     pub id: i32,
-    /// Where its log ends and how far it is durable, if it runs.
+    /// The log end offset and the flushed offset; `None` if the voter is down.
     pub log: Option<(i64, i64)>,
 }
 
-/// What a node has appended since its process began.
+/// The range of offsets that a node's current process has appended.
 #[derive(Clone, Debug, Default)]
 struct Life {
     appended: Option<(i64, i64)>,
-    /// What it has flushed once may be gone.
+    /// True if previously flushed records may have been lost.
     unknown: bool,
 }
 
-/// What the nodes have appended.
+/// The appends of each node.
 #[derive(Clone, Debug, Default)]
 pub struct Appended(SortedMap<i32, Life>);
 
 impl Appended {
-    /// A node has a new process.
+    /// Records the start of a node's process.
     pub fn started(&mut self, node: i32) {
         self.0.entry(node).or_default().appended = None;
     }
 
-    /// A node lost its power or its disk.
+    /// Records that a node lost its power or its disk.
     pub fn disk_lost(&mut self, node: i32) {
         self.0.entry(node).or_default().unknown = true;
     }
 
-    /// A node appended a batch.
+    /// Records that a node appended the offsets `from..to`.
     pub fn appended(&mut self, node: i32, from: i64, to: i64) {
         let known = &mut self.0.entry(node).or_default().appended;
         *known = Some((known.map_or(from, |(first, _)| first.min(from)), to));
     }
 
-    /// The leader committed; `changing`: its voters may be others than a moment ago.
+    /// Checks a commit of the leader. `changing` is true if the voter set may just have changed.
     pub fn committed(
         &self,
         leader: i32,
@@ -60,7 +60,8 @@ impl Appended {
         }
         let needed = count / 2 + 1;
         let (behind, with): (Vec<&Voter>, Vec<&Voter>) = voters.iter().partition(|voter| match voter.log {
-            // The leader appended the end of what it commits in its own epoch, whatever its disk lost before.
+            // The leader appended the last committed record in its own epoch, so earlier disk losses do not
+            // matter.
             Some((_, durable)) if voter.id == leader => durable < high_watermark,
             _ => self.lacks(voter, high_watermark),
         });
@@ -74,7 +75,8 @@ impl Appended {
         )))
     }
 
-    /// Whether a voter surely has not flushed what lies below an offset: it appended the end of it since it runs.
+    /// Returns true if a voter has definitely not flushed up to `high_watermark`: its log is shorter, or its
+    /// current process appended the last of these records and has not flushed it.
     fn lacks(&self, voter: &Voter, high_watermark: i64) -> bool {
         let Some((end, durable)) = voter.log else { return false };
         let Some(Life { appended, unknown: false }) = self.0.get(&voter.id) else { return false };
@@ -91,7 +93,7 @@ mod tests {
         Voter { id, log: Some((end, durable)) }
     }
 
-    /// Nodes 2 and 3 have appended up to offset 10 since they run.
+    /// Returns the state in which nodes 2 and 3 have appended up to offset 10 since their start.
     fn appended() -> Appended {
         let mut appended = Appended::default();
         for node in [2, 3] {

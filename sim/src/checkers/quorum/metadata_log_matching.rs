@@ -8,15 +8,15 @@ use broker_core::event::BatchMark;
 
 use crate::checkers::replicas::state;
 
-/// So many batches are remembered: a node that is further behind loads a snapshot.
+/// The number of batches that are kept. A node that is further behind loads a snapshot.
 const REMEMBERED: usize = 1 << 16;
 
-/// The batches that any node appended, and the node that had each first.
+/// The batches that any node has appended, each with the first node that appended it.
 #[derive(Clone, Debug, Default)]
 pub struct Batches(state::Batches);
 
 impl Batches {
-    /// A node appended a batch.
+    /// Checks a batch that a node appended.
     pub fn appended(&mut self, node: i32, mark: &BatchMark) -> Option<Seen> {
         let Some(known) = self.0.note(mark, node) else {
             self.0.keep(REMEMBERED);

@@ -1,6 +1,6 @@
-//! Invariants of the metadata quorum: elections, and the log that all nodes share. Each has a file of its own.
+//! Invariants of the metadata quorum: elections and the replicated log. Each invariant has its own module.
 //!
-//! [`Quorum`] hears the nodes' events and asks those invariants that an event could break.
+//! [`Quorum`] passes each event of a node to the invariants that the event could violate.
 
 pub(super) mod committed_metadata_never_lost;
 pub(super) mod election_safety;
@@ -35,7 +35,7 @@ pub struct Quorum {
 }
 
 impl Quorum {
-    /// Hears what a node said.
+    /// Handles an event of a node.
     pub fn hear(&mut self, node: i32, event: &Event) {
         match event {
             Event::MetadataAppended { batches } => {
@@ -82,41 +82,43 @@ impl Quorum {
         }
     }
 
-    /// The leader committed: what is durable of the voters' logs, `changing` if voters come and go.
+    /// Checks a commit of the leader against the voters' flushed offsets. `changing` is true if the voter set
+    /// can change.
     pub fn leader_committed(&mut self, node: i32, high_watermark: i64, voters: &[Voter], changing: bool) {
         let early = self.appended.committed(node, high_watermark, voters, changing);
         self.broken(early);
     }
 
-    /// A node has a new process.
+    /// Records the start of a node's process.
     pub fn process_started(&mut self, node: i32) {
         self.appended.started(node);
     }
 
-    /// What a node had flushed may be gone.
+    /// Records that a node may have lost flushed records.
     pub fn disk_lost(&mut self, node: i32) {
         self.appended.disk_lost(node);
     }
 
-    /// What a node had not flushed may be gone, also if it had heard that it was committed: others have that.
+    /// Records that a node may have lost unflushed records, including ones that it knew to be committed.
+    /// Other nodes still have those.
     pub fn power_lost(&mut self, node: i32) {
         self.appended.disk_lost(node);
         self.committed.forget(node);
     }
 
-    /// A node's disk is an empty one: what it had voted and committed is not there any more.
+    /// Records that a node's disk was wiped, including its votes and committed records.
     pub fn wiped(&mut self, node: i32) {
         self.appended.disk_lost(node);
         self.votes.forget(node);
         self.committed.forget(node);
     }
 
-    /// Whether `take` has anything to give.
+    /// Returns true if `take` would return any violations.
     pub fn is_broken(&self) -> bool {
         !self.breaches.is_empty()
     }
 
-    /// What was broken since the last call.
+    /// Returns the violations since the last call.
     pub fn take(&mut self) -> Vec<Breach> {
         std::mem::take(&mut self.breaches)
     }
@@ -126,7 +128,7 @@ impl Quorum {
     }
 }
 
-/// Events made by hand, for the tests of the invariants.
+/// Event builders for the tests of the invariants.
 #[cfg(test)]
 mod by_hand {
     use super::*;

@@ -1,17 +1,17 @@
-//! `OneVotePerEpoch`: a voter gives its vote to one candidate of an epoch, whatever happens to it between.
+//! `OneVotePerEpoch`: a voter votes for at most one candidate in an epoch, even across restarts.
 //!
-//! What Raft's Election Safety rests on (Raft, section 5.2), and why KRaft persists a vote before it answers
-//! (`FileQuorumStateStore`). Pre-votes bind nobody (KIP-996).
+//! Raft's Election Safety depends on this (section 5.2), which is why KRaft persists a vote before it
+//! responds (`FileQuorumStateStore`). Pre-votes are not binding (KIP-996).
 
 use crate::checkers::{Checker, Detail, Seen};
 use wire::sorted::SortedMap;
 
-/// By voter: its last vote.
+/// The epoch and candidate of each voter's last vote.
 #[derive(Clone, Debug, Default)]
 pub struct Votes(SortedMap<i32, (i32, i32)>);
 
 impl Votes {
-    /// A voter granted its vote.
+    /// Checks a vote that a voter granted.
     pub fn granted(&mut self, voter: i32, epoch: i32, candidate: i32) -> Option<Seen> {
         let vote = Detail::Vote { voter, epoch };
         match self.0.insert(voter, (epoch, candidate)) {
@@ -27,7 +27,7 @@ impl Votes {
         }
     }
 
-    /// A voter's disk is an empty one.
+    /// Forgets the vote of a voter whose disk was wiped.
     pub fn forget(&mut self, voter: i32) {
         self.0.remove(&voter);
     }
@@ -38,7 +38,7 @@ mod tests {
     use super::super::by_hand::*;
     use broker_core::event::Event;
 
-    /// Node 3 votes, and said so before.
+    /// Returns the votes of node 3, each preceded by a pre-vote.
     fn announced(votes: &[(i32, i32)]) -> Vec<(i32, Event)> {
         let both = |&(epoch, candidate): &(i32, i32)| {
             let vote = |epoch, pre_vote| (3, Event::VoteGranted { epoch, candidate, pre_vote });

@@ -1,27 +1,29 @@
-//! `OwnEpochFirst`: a leader of the quorum commits nothing by counting replicas before a record of its own epoch is among it.
+//! `OwnEpochFirst`: a quorum leader advances the high watermark only once it covers a record of the leader's
+//! own epoch.
 //!
-//! Raft, section 5.4.2 and figure 8: what an earlier leader left may lie on a majority and still be overwritten by a leader
-//! to come. KRaft writes a record at the beginning of each epoch for it (`LeaderState.java`).
+//! See Raft, section 5.4.2 and figure 8: records of an earlier leader may be on a majority and still be
+//! overwritten by a future leader. KRaft therefore writes a record at the start of each epoch
+//! (`LeaderState.java`).
 
 use crate::checkers::{Checker, Seen};
 use wire::sorted::SortedMap;
 
-/// By node that leads: its epoch, and where that begins in the log.
+/// The epoch and epoch start offset of each node that is currently a leader.
 #[derive(Clone, Debug, Default)]
 pub struct Reigns(SortedMap<i32, (i32, i64)>);
 
 impl Reigns {
-    /// A node won an election.
+    /// Records that a node won an election.
     pub fn won(&mut self, node: i32, epoch: i32, start_offset: i64) {
         self.0.insert(node, (epoch, start_offset));
     }
 
-    /// A node does not lead any more.
+    /// Records that a node is no longer the leader.
     pub fn ended(&mut self, node: i32) {
         self.0.remove(&node);
     }
 
-    /// A node's high watermark moved on.
+    /// Checks a node's new high watermark.
     pub fn committed(&self, node: i32, high_watermark: i64) -> Option<Seen> {
         let (epoch, start) = self.0.get(&node).filter(|(_, start)| high_watermark <= *start)?;
         Some(Checker::OwnEpochFirst.saw_at(high_watermark - 1, format!(

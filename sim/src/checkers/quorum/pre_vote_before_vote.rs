@@ -1,23 +1,24 @@
-//! `PreVoteBeforeVote`: who asks for votes in an epoch was told in the epoch before, by a voter at least, that it could win.
+//! `PreVoteBeforeVote`: a candidate that requests votes in an epoch received at least one pre-vote in the
+//! previous epoch.
 //!
-//! KIP-996: a voter that hears nothing of its leader asks first, in the epoch that it is in, whether it would be voted for,
-//! and begins no epoch of its own before that; a voter that is cut off and comes back does not depose a leader whom the
-//! others follow. Looked at when somebody votes for it, which nobody does for the only voter. How many a majority is, is
-//! the matter of `ElectionSafety`.
+//! In KIP-996, a voter that loses contact with its leader first requests pre-votes in its current epoch, and
+//! only then starts a new epoch. A voter that returns from a network partition therefore does not depose a
+//! leader that the others follow. The check runs when another voter grants its vote, which never happens in a
+//! quorum of one. Majorities are left to `ElectionSafety`.
 
 use crate::checkers::{Checker, Seen};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// How many epochs of a candidate are kept: a vote is for one that began a moment ago, unless the voter was paused since.
-/// What it says then of an epoch before these is not judged.
+/// The number of epochs kept for each candidate. A vote is for a recent epoch unless the voter was paused;
+/// votes for older epochs are not checked.
 const KEPT: usize = 8;
 
-/// By candidate: the last epochs in which somebody said that it would vote for it.
+/// For each candidate: the latest epochs in which it received a pre-vote.
 #[derive(Clone, Debug, Default)]
 pub struct PreVotes(BTreeMap<i32, BTreeSet<i32>>);
 
 impl PreVotes {
-    /// A voter said that it would vote for a candidate.
+    /// Records a pre-vote for a candidate.
     pub fn pre_vote(&mut self, epoch: i32, candidate: i32) {
         let known = self.0.entry(candidate).or_default();
         known.insert(epoch);
@@ -26,7 +27,7 @@ impl PreVotes {
         }
     }
 
-    /// A voter granted its vote.
+    /// Checks a vote that a voter granted.
     pub fn vote(&self, voter: i32, epoch: i32, candidate: i32) -> Option<Seen> {
         let known = self.0.get(&candidate);
         let asked = known.is_some_and(|known| known.contains(&(epoch - 1)));

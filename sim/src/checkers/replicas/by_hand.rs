@@ -1,4 +1,4 @@
-//! Events of a partition made by hand, for the tests of its invariants.
+//! Event builders for the tests of the replica invariants.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use crate::checkers::evidence::copies::DiskFault;
 pub use crate::checkers::evidence::copies::FaultKind;
 use crate::world::SimTime;
 
-/// The partition that all stories are about.
+/// Returns the partition that all tests use.
 pub fn tp() -> TopicPartition {
     TopicPartition { topic: Arc::from("t"), partition: 0 }
 }
@@ -28,7 +28,7 @@ fn mark(base_offset: i64, last_offset: i64, epoch: i32, crc: u32) -> BatchMark {
     BatchMark { base_offset, last_offset, epoch, size: 100, crc, producer_id, producer_epoch, sequence }
 }
 
-/// A batch of nobody in particular is appended.
+/// A leader appends a batch without a producer id.
 pub fn append(base: i64, last: i64, epoch: i32, crc: u32) -> Event {
     appended(mark(base, last, epoch, crc), true)
 }
@@ -39,7 +39,7 @@ pub fn produce(base: i64, last: i64, producer_id: i64, producer_epoch: i16, sequ
     appended(BatchMark { producer_id, producer_epoch, sequence, ..mark(base, last, 0, crc) }, true)
 }
 
-/// The same as a follower.
+/// Turns an append of a leader into one of a follower.
 pub fn as_follower(event: Event) -> Event {
     match event {
         Event::RecordsAppended { partition, base_offset, log_end_offset, epoch, batches, .. } => {
@@ -50,7 +50,7 @@ pub fn as_follower(event: Event) -> Event {
     }
 }
 
-/// It becomes leader.
+/// A broker becomes leader.
 pub fn lead(epoch: i32, start_offset: i64, high_watermark: i64) -> Event {
     Event::BecameLeader { partition: tp(), epoch, start_offset, high_watermark }
 }
@@ -85,7 +85,7 @@ pub fn with_elr(leader: i32, leader_epoch: i32, partition_epoch: i32, isr: &[i32
     Event::PartitionChanged { partition: tp(), before: None, after, reason }
 }
 
-/// The same, with other replicas.
+/// Replaces the replicas in a `PartitionChanged` event.
 pub fn of_replicas(replicas: &[i32], mut event: Event) -> Event {
     if let Event::PartitionChanged { after, .. } = &mut event {
         after.replicas = replicas.to_vec();
@@ -93,12 +93,12 @@ pub fn of_replicas(replicas: &[i32], mut event: Event) -> Event {
     event
 }
 
-/// A log is cut.
+/// A log is truncated.
 pub fn truncate(from: i64, to: i64) -> Event {
     Event::LogTruncated { partition: tp(), from, to, high_watermark: 0 }
 }
 
-/// The head of a log is deleted.
+/// The log start offset advances.
 pub fn log_start(from: i64, to: i64) -> Event {
     Event::LogStartOffsetAdvanced { partition: tp(), from, to, expired: true }
 }
@@ -108,18 +108,18 @@ pub fn opened(log_end: i64, epochs: &[(i32, i64)]) -> Event {
     opened_from(0, log_end, epochs)
 }
 
-/// A log is opened that begins somewhere.
+/// A log with a given start offset is opened.
 pub fn opened_from(log_start_offset: i64, log_end_offset: i64, epochs: &[(i32, i64)]) -> Event {
     let (topic_id, epochs) = (None, epochs.to_vec());
     Event::LogOpened { partition: tp(), topic_id, log_start_offset, log_end_offset, epochs }
 }
 
-/// A log is durable below an offset.
+/// A log is flushed up to an offset.
 pub fn synced_to(up_to: i64) -> Event {
     Event::LogFlushed { partition: tp(), up_to }
 }
 
-/// A broker listens.
+/// A broker starts after an unclean shutdown.
 pub fn started() -> Event {
     Event::Started { clean: false }
 }
@@ -145,8 +145,8 @@ pub fn replicated() -> Vec<(i32, Event)> {
     ]
 }
 
-/// What follows [`replicated`] where broker-1's log was compacted (or was not), and broker-2 begins anew: it gets nothing
-/// of epoch 0 any more, and of epoch 1 a batch that ends at `last`.
+/// Events that continue [`replicated`]: broker-1's log is compacted if `cleaned` is set, and broker-2
+/// replicates from scratch. It receives no batch of epoch 0, and one of epoch 1 that ends at `last`.
 pub fn compacted(cleaned: bool, last: i64) -> Vec<(i32, Event)> {
     let (first_dirty, bytes_before, bytes_after) = (20, 200, 50);
     let cleaned =
@@ -167,7 +167,7 @@ pub fn compacted(cleaned: bool, last: i64) -> Vec<(i32, Event)> {
     story
 }
 
-/// Hears a story.
+/// Returns the checkers after they have handled these events.
 pub fn told(events: &[(i32, Event)]) -> Replicas {
     let mut replicas = Replicas::default();
     for (node, event) in events {
@@ -176,12 +176,12 @@ pub fn told(events: &[(i32, Event)]) -> Replicas {
     replicas
 }
 
-/// The names of what was broken.
+/// Returns the names of the checkers that fired.
 pub fn names(replicas: &mut Replicas) -> Vec<&'static str> {
     replicas.take().iter().map(|breach| breach.checker.name()).collect()
 }
 
-/// The names of what a story breaks that follows [`replicated`].
+/// Returns the names of the checkers that fire if `more` follows [`replicated`].
 pub fn after(more: Vec<(i32, Event)>) -> Vec<&'static str> {
     names(&mut told(&replicated().into_iter().chain(more).collect::<Vec<_>>()))
 }

@@ -1,18 +1,19 @@
-//! `ConsistentRead`: what a consumer has read stays where it was read: every later leader has the same records there.
+//! `ConsistentRead`: every later leader has the records that a consumer has read, at the same offsets.
 //!
-//! `ConsistentReadProperty` of Vanlightly/kafka-tlaplus (kraft/kip-966/kip_966_properties.tla). Consumers may read below
-//! the high watermark only, so this follows from `LeaderCompleteness`, unless somebody shows them more.
+//! This is `ConsistentReadProperty` of Vanlightly/kafka-tlaplus (kraft/kip-966/kip_966_properties.tla).
+//! Consumers may read only below the high watermark, so it follows from `LeaderCompleteness` unless a broker
+//! exposes more.
 
 use super::state::Partition;
 use crate::checkers::{Checker, Detail, Seen};
 
-/// A consumer has read the records below `to`.
+/// Checks that a consumer could read the records below `to`.
 pub fn read(partition: &mut Partition, to: i64) -> Option<Seen> {
     if to <= partition.read.end {
         return None;
     }
     if to <= partition.committed.end {
-        // It may have been answered long ago: the leader may have died since, and lost its disk.
+        // The response may be old: the leader may since have crashed and lost its disk.
         partition.read.follow(&partition.committed, to);
         return None;
     }
@@ -20,7 +21,7 @@ pub fn read(partition: &mut Partition, to: i64) -> Option<Seen> {
     let replica = partition.replicas.get(&leader)?;
     if replica.log_end < to {
         let end = replica.log_end;
-        // Told once.
+        // Report this only once.
         partition.read.set(replica, end);
         return Some(Checker::ConsistentRead.saw_at(end, format!(
             "A consumer has read the records below offset {to}. The log of the leader, broker-{leader} in epoch {epoch}, ends at {end}."
@@ -30,7 +31,7 @@ pub fn read(partition: &mut Partition, to: i64) -> Option<Seen> {
     None
 }
 
-/// A broker became leader; its epoch is noted already.
+/// Checks a new leader, whose epoch has already been recorded.
 pub fn became_leader(partition: &mut Partition, node: i32, epoch: i32) -> Option<Seen> {
     let newest = partition.newest().is_none_or(|(newest, _)| newest <= epoch);
     let replica = partition.replicas.get(&node)?;

@@ -1,10 +1,11 @@
-//! `ContiguousSequences` and `NoZombieWrites`: in a leader's log each batch of a producer continues its last one, and
-//! nobody writes with an epoch that was fenced.
+//! `ContiguousSequences` and `NoZombieWrites`: in a leader's log, each batch of a producer continues its
+//! previous one, and no producer writes with a fenced epoch.
 //!
-//! KIP-98 and KIP-890: within a producer epoch the first sequence of a batch is one more than the last of the batch
-//! before (so nothing is there twice and nothing is missing), a new epoch begins with 0, and epochs of a producer never
-//! go back; a marker of a transaction may raise one. What a leader has to know for that it reads from its log when it
-//! opens it: this is how a producer's state that was not recovered shows (`ProducerStateManager`).
+//! Under KIP-98 and KIP-890, the first sequence of a batch is one more than the last sequence of the previous
+//! batch in that producer epoch, which rules out duplicates and gaps. A new epoch starts at 0, and a
+//! producer's epoch never decreases; a transaction marker may bump it. A leader rebuilds this state from its
+//! log when it opens it, so these checks reveal producer state that was not recovered
+//! (`ProducerStateManager`).
 
 use std::collections::VecDeque;
 
@@ -13,14 +14,15 @@ use wire::batch::increment_sequence;
 
 use crate::checkers::{Checker, Detail, Seen};
 
-/// So many batches of a producer are remembered: a leader that lacks more of them is not judged by the next.
+/// The number of batches kept for each producer. If a new leader lacks all of them, the producer's next batch
+/// is not checked.
 const REMEMBERED: usize = 6;
 
 #[derive(Clone, Copy, Debug)]
 struct Written {
     last_offset: i64,
     epoch: i16,
-    /// -1: a marker, or offsets of a group.
+    /// -1 for a marker or for a group's offsets.
     last_sequence: i32,
 }
 
@@ -28,14 +30,14 @@ struct Written {
 #[derive(Clone, Debug, Default)]
 pub struct Producers {
     known: Vec<(i64, VecDeque<Written>)>,
-    /// The place of the one that wrote last: it often writes again.
+    /// Index of the producer that wrote last, which is likely to write again.
     recent: usize,
-    /// The end of what is known of that log.
+    /// The known end offset of that log.
     end: i64,
 }
 
 impl Producers {
-    /// The newest leader appended a batch.
+    /// Checks a batch that the newest leader appended.
     pub fn appended(&mut self, node: i32, mark: &BatchMark) -> Option<Seen> {
         self.end = mark.last_offset + 1;
         if mark.producer_id < 0 {
@@ -66,7 +68,8 @@ impl Producers {
         &mut self.known[self.recent].1
     }
 
-    /// The newest leader's log ends at `end`; below it is the same as the last one's (`same`), as far as that was known.
+    /// Switches to a new leader's log, which ends at `end`. `same` is true if it matches the previous
+    /// leader's log below that offset, as far as is known.
     pub fn follow(&mut self, end: i64, same: bool) {
         if !same || self.end < end {
             self.known.clear();
@@ -99,7 +102,7 @@ fn judge(before: &VecDeque<Written>, last: &Written, node: i32, mark: &BatchMark
     let expected = match before.iter().rev().find(|w| w.epoch == epoch && w.last_sequence >= 0) {
         Some(same) => increment_sequence(same.last_sequence, 1),
         None if epoch > last.epoch && last.last_sequence >= 0 => 0,
-        // Its last batches were markers: what it wrote before them is forgotten.
+        // Only markers remain in the window, so the previous sequence is unknown.
         None => return None,
     };
     (mark.sequence != expected).then(|| {
@@ -152,7 +155,8 @@ mod tests {
         assert_eq!(after(story(1, 0)), [""; 0]);
     }
 
-    /// The first leader appends two batches; the second has only one of them when it leads from offset 13 on.
+    /// The first leader appends two batches; the second leader has only one of them, and leads from offset
+    /// 13.
     fn second_leader(more: Vec<(i32, broker_core::event::Event)>) -> Vec<&'static str> {
         let mut story = vec![
             (1, produce(10, 12, 7, 0, 0)),
@@ -167,7 +171,7 @@ mod tests {
 
     #[test]
     fn what_a_leader_between_did_not_have_is_not_missed() {
-        // The second leader writes nothing: who leads after it has the last batch still.
+        // The second leader writes nothing, and the leader after it still has the last batch.
         let first_again =
             vec![(1, state(1, 2, 2, &[1])), (1, lead(2, 14, 10)), (1, produce(14, 14, 7, 0, 4))];
         assert!(!second_leader(first_again).contains(&"ContiguousSequences"));

@@ -1,20 +1,21 @@
-//! `EligibleIsr`: nobody joins an ISR while it is fenced or on its way out.
+//! `EligibleIsr`: no broker joins an ISR while it is fenced or in controlled shutdown.
 //!
-//! KIP-841: such a broker could be elected, or count for `min.insync.replicas`, and is about to be away. The controller
-//! refuses it with INELIGIBLE_REPLICA, whatever the leader has seen of it. What a controller that died had committed
-//! without a word is not known, so each controller begins without anybody being known as fenced.
+//! Under KIP-841, such a broker could otherwise be elected or count towards `min.insync.replicas` just before
+//! it goes away. The controller rejects it with INELIGIBLE_REPLICA, whatever the leader has observed. A
+//! crashed controller may have committed changes without an event, so the set of ineligible brokers is
+//! cleared for each new controller.
 
 use crate::checkers::{Checker, Seen};
 use wire::sorted::SortedSet;
 
 use broker_core::event::{ChangeReason, Event, PartitionState};
 
-/// The brokers that may join no ISR.
+/// The brokers that must not join an ISR.
 #[derive(Clone, Debug, Default)]
 pub struct Ineligible(SortedSet<i32>);
 
 impl Ineligible {
-    /// Hears what a controller said of brokers.
+    /// Handles a controller's event about a broker.
     pub fn hear(&mut self, event: &Event) {
         match event {
             Event::BrokerFenced { broker, .. } | Event::BrokerInControlledShutdown { broker } => {
@@ -28,7 +29,7 @@ impl Ineligible {
         }
     }
 
-    /// The controller committed a state.
+    /// Checks a state that the controller committed.
     pub fn changed(
         &self,
         before: &PartitionState,

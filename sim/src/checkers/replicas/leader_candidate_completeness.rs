@@ -1,15 +1,15 @@
-//! `LeaderCandidateCompleteness`: whoever may be elected has every committed record: all members of the ISR and the ELR.
+//! `LeaderCandidateCompleteness`: every member of the ISR and the ELR has every committed record.
 //!
-//! `LeaderCandidateCompletenessProperty` of Vanlightly/kafka-tlaplus (kraft/kip-966/kip_966_properties.tla), for KIP-966.
-//! As there, a member whose disk lost something does not count until the controller has registered it again, and has
-//! taken it out of both.
+//! This is `LeaderCandidateCompletenessProperty` of Vanlightly/kafka-tlaplus
+//! (kraft/kip-966/kip_966_properties.tla), for KIP-966. As in that model, a member whose disk lost data is
+//! not checked until the controller has registered it again and removed it from both sets.
 
 use super::Nodes;
 use super::replication_quorum_superset::candidates;
 use super::state::Partition;
 use crate::checkers::{Checker, Detail, Seen};
 
-/// The ISR or the ELR has changed.
+/// Checks all candidates after a change of the ISR or the ELR.
 pub fn changed(partition: &Partition, nodes: &Nodes) -> Option<Seen> {
     let state = partition.state.as_ref()?;
     if partition.unclean_epoch == Some(state.leader_epoch) {
@@ -18,7 +18,7 @@ pub fn changed(partition: &Partition, nodes: &Nodes) -> Option<Seen> {
     candidates(state).find_map(|member| lacks(partition, nodes, member))
 }
 
-/// A candidate's log got shorter, or its broker is registered again after its disk lost something.
+/// Checks a candidate whose log became shorter, or whose broker registered again after its disk lost data.
 pub fn shortened(partition: &Partition, nodes: &Nodes, node: i32) -> Option<Seen> {
     let state = partition.state.as_ref()?;
     if !candidates(state).any(|candidate| candidate == node)
@@ -29,7 +29,7 @@ pub fn shortened(partition: &Partition, nodes: &Nodes, node: i32) -> Option<Seen
     lacks(partition, nodes, node)
 }
 
-/// More was committed: members of the ISR are the business of `StrongIsr`.
+/// Checks the ELR after the high watermark advanced. `StrongIsr` covers the ISR.
 pub fn committed(partition: &Partition, nodes: &Nodes) -> Option<Seen> {
     let state = partition.state.as_ref()?;
     candidates(state).skip(state.isr.len()).find_map(|member| lacks(partition, nodes, member))
@@ -118,7 +118,7 @@ mod tests {
             replicas.process_gone(2);
             replicas.disk_fault(2, fault(FaultKind::PowerLoss));
             replicas.hear(2, &opened(4, &[(0, 0)]));
-            // The registration and what it changes are committed together.
+            // The registration and the resulting partition changes are committed together.
             replicas.hear(1, &broker_registered(2));
             if !kept {
                 replicas.hear(1, &state(1, 0, 9, &[1]));

@@ -1,12 +1,13 @@
 //! `LeaderCompleteness`: a new leader has every committed record.
 //!
-//! `LeaderCompletenessProperty` of Vanlightly/kafka-tlaplus (kraft/kip-966/kip_966_properties.tla), Raft's of the same
-//! name. What an unclean leader lacks is lost by decision: the clients' history says what that cost.
+//! This is `LeaderCompletenessProperty` of Vanlightly/kafka-tlaplus (kraft/kip-966/kip_966_properties.tla)
+//! and Raft's property of the same name. An unclean election gives up records deliberately; the checks of the
+//! clients' history report that loss.
 
 use super::state::Partition;
 use crate::checkers::{Checker, Detail, Seen};
 
-/// A broker became leader; its epoch is noted already.
+/// Checks a new leader, whose epoch has already been recorded.
 pub fn became_leader(partition: &mut Partition, node: i32, epoch: i32, start: i64) -> Option<Seen> {
     if partition.unclean_epoch == Some(epoch) && start < partition.committed.end {
         partition.committed.set(&partition.replicas[&node], start);
@@ -17,7 +18,7 @@ pub fn became_leader(partition: &mut Partition, node: i32, epoch: i32, start: i6
         return None;
     }
     let (committed, missing) = (partition.committed.end, partition.first_missing(start));
-    // Told once: from here on this log is what the cluster agrees on.
+    // Report this only once: from now on, this log defines what is committed.
     partition.committed.set(&partition.replicas[&node], committed.min(start));
     Some(Checker::LeaderCompleteness.saw_at(missing, format!(
         "broker-{node} became leader in epoch {epoch} with the log end offset {start}. Records below {committed} were committed before, but it does not have them all."

@@ -5,7 +5,7 @@
 use crate::checkers::{Checker, Seen};
 use broker_core::event::PartitionState;
 
-/// The controller committed a state.
+/// Checks a state that the controller committed.
 pub fn changed(after: &PartitionState) -> Option<Seen> {
     (after.leader >= 0 && !after.isr.contains(&after.leader)).then(|| {
         Checker::LeaderInIsr

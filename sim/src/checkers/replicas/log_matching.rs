@@ -1,15 +1,16 @@
 //! `LogMatching`: two batches with the same offset and leader epoch are the same batch, on all replicas.
 //!
-//! `LogMatchingProperty` of Vanlightly/kafka-tlaplus (kraft/kip-966/kip_966_properties.tla) compares what lies below both
-//! high watermarks; here as in Raft (figure 3) what lies in the logs at all, since KIP-101 gives each record its epoch.
-//! Where a log was compacted, a follower that begins anew gets batches with fewer records: these are not compared.
+//! `LogMatchingProperty` of Vanlightly/kafka-tlaplus (kraft/kip-966/kip_966_properties.tla) compares only
+//! records below both high watermarks. This check compares entire logs, as Raft does (figure 3), since
+//! KIP-101 gives each record an epoch. A follower that replicates a compacted log from scratch receives
+//! batches with fewer records, which are not compared.
 
 use crate::checkers::{Checker, Seen};
 use broker_core::event::BatchMark;
 
 use super::state::Partition;
 
-/// A broker appended a batch.
+/// Checks a batch that a broker appended.
 #[inline]
 pub fn appended(partition: &mut Partition, node: i32, mark: &BatchMark) -> Option<Seen> {
     let known = partition.batches.note(mark, node).filter(|known| !known.is(mark))?;

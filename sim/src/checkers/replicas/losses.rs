@@ -79,7 +79,7 @@ pub(super) fn fault(partition: &mut Partition, broker: i32, fault: DiskFault) {
     partition.evidence_mut().copies.add_fault(ReplicaFault { broker, fault, log_end, led });
 }
 
-/// Records what a replica has lost that held the leader's records below `held`.
+/// Records the loss of a replica that used to hold the leader's records below `held`.
 pub(super) fn shortened(partition: &mut Partition, broker: i32, held: i64, fault: Option<DiskFault>) {
     let offsets = partition.held_by(broker)..held;
     if !offsets.is_empty() {

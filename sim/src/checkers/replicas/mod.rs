@@ -1,15 +1,17 @@
-//! Invariants of replicas: what must hold of every partition's logs, leaders and watermarks after every step.
+//! Invariants of every partition's logs, leaders and high watermarks, checked after every step.
 //!
-//! The names are those of the published models (hachikuji/kafka-specification, Vanlightly/kafka-tlaplus); each has a file
-//! of its own, which says where it is defined and what of it is looked at here. [`Replicas`] hears the nodes' events,
-//! keeps in [`state`] what they tell, and asks those invariants that an event could break. The work for an event does
-//! not depend on how long a log is.
+//! The names come from the published models (hachikuji/kafka-specification, Vanlightly/kafka-tlaplus). Each
+//! invariant has its own module, which cites its source and says which part is checked. [`Replicas`] applies
+//! the nodes' events to a model in [`state`] and runs the invariants that an event could violate. The cost of
+//! an event does not depend on the length of a log.
 //!
-//! It survives what the nodes forget: a killed process keeps its view, since its page cache survives; a power loss or a
-//! wiped disk is told with [`Replicas::disk_fault`], and what is left then is told by the log when it is opened.
+//! The model outlives the nodes' processes. A killed process keeps its modelled log, since the page cache
+//! survives. A power loss or a wiped disk is reported through [`Replicas::disk_fault`], and the remaining
+//! contents become known when the log is opened again.
 //!
-//! What retention has deleted is missed by nobody. Where a log was compacted, a follower that begins anew gets batches
-//! with fewer records, and of some leader epochs none: there neither batches nor epochs are compared.
+//! Records deleted by retention never count as missing. A follower that replicates a compacted log from
+//! scratch receives batches with fewer records, and no batches of some leader epochs, so neither batches nor
+//! epochs are compared in that range.
 
 #[cfg(test)]
 pub mod by_hand;
@@ -48,23 +50,23 @@ use topics::Topics;
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Node {
-    /// Its disk lost something, and the controller has not registered it again.
+    /// True if the broker's disk lost data and the controller has not registered it again.
     unproven: bool,
-    /// Its disk is another one: what it had and does not open is not there.
+    /// True if the disk was replaced, so a log that the broker does not open no longer exists.
     replaced: bool,
-    /// Bits of its files have flipped: what it finds there is not what it wrote.
+    /// True if bits in the broker's files were flipped.
     rotten: bool,
-    /// Its process has ended, and the next one has not started.
+    /// True between the exit of the broker's process and the next start.
     down: bool,
 }
 
-/// What is known of the brokers' processes.
+/// The state of each broker's process and disk.
 #[derive(Clone, Debug, Default)]
 pub struct Nodes(SortedMap<i32, Node>);
 
 impl Nodes {
-    /// Whether a broker can be held to what the controller says of it: not between a loss of its disk and its next
-    /// registration.
+    /// Returns true if the controller's state applies to a broker, which is not the case between a data loss
+    /// on its disk and its next registration.
     pub fn is_proven(&self, id: i32) -> bool {
         self.0.get(&id).is_none_or(|node| !node.unproven)
     }
@@ -78,29 +80,30 @@ impl Nodes {
 #[derive(Clone, Debug, Default)]
 pub struct Replicas {
     topics: Topics,
-    /// The time of the present event, for the evidence that it leaves.
+    /// The time of the current event, for timestamps in the evidence.
     pub clock: Clock,
-    /// Some partition has dropped records.
+    /// True if any partition has dropped records.
     any_drop: bool,
     /// The partitions whose newest drop does not list its messages yet.
     new_drops: Vec<TopicPartition>,
     nodes: Nodes,
     ineligible: Ineligible,
-    /// Partitions whose leader's ISR is to be compared with the controller's.
+    /// Partitions whose leader's ISR must be compared with the controller's.
     touched: Vec<TopicPartition>,
-    /// Brokers whose disk lost something and that were registered again since the last comparison.
+    /// Brokers that lost data and have registered again since the last comparison.
     returned: Vec<i32>,
     shutdowns: Shutdowns,
     /// Brokers that were registered again after an unclean shutdown since the last comparison.
     unclean: Vec<i32>,
-    /// Nobody is kept as eligible for elections (KIP-966).
+    /// True if eligible leader replicas (KIP-966) are disabled.
     without_elr: bool,
     breaches: Vec<Breach>,
 }
 
 type Found = Vec<Seen>;
 
-/// Notes what an invariant of a partition has seen. Nearly always that is nothing, and costs a branch.
+/// Returns a closure that records an invariant's result for a partition. The result is nearly always `None`,
+/// which costs one branch.
 fn noting(breaches: &mut Vec<Breach>, at: &TopicPartition) -> impl FnMut(Option<Seen>) {
     #[cold]
     #[inline(never)]
@@ -115,7 +118,7 @@ fn noting(breaches: &mut Vec<Breach>, at: &TopicPartition) -> impl FnMut(Option<
 }
 
 impl Replicas {
-    /// Hears what a broker said.
+    /// Handles an event of a broker.
     #[inline(always)]
     pub fn hear(&mut self, node: i32, event: &Event) {
         match event {
@@ -129,7 +132,7 @@ impl Replicas {
         }
     }
 
-    /// Hears what does not come with every batch.
+    /// Handles the events that do not come with every batch.
     #[inline(never)]
     fn hear_change(&mut self, node: i32, event: &Event) {
         match event {
@@ -153,7 +156,8 @@ impl Replicas {
                 self.opened(partition, &Opened { node, log_start, log_end, epochs })
             }
             Event::LogStartOffsetAdvanced { partition, to, .. } => self.log_start(partition, *to),
-            // A pass replaces segment after segment, and who fetches meanwhile gets what is cleaned already.
+            // A cleaner pass replaces one segment at a time, so a concurrent fetch can already return cleaned
+            // data.
             Event::LogCleaningBegan { partition, up_to: end }
             | Event::LogCleaned { partition, first_dirty: end, .. } => self.cleaned(partition, *end),
             Event::PartitionChanged { partition, after, reason, .. } => {
@@ -179,7 +183,7 @@ impl Replicas {
         }
     }
 
-    /// A topic is gone, and what is heard from now on is of another one of that name.
+    /// Forgets a deleted topic. Later events refer to a new topic of that name.
     pub fn topic_deleted(&mut self, topic: &str) {
         self.topics.remove(topic);
         self.touched.retain(|at| *at.topic != *topic);
@@ -197,30 +201,30 @@ impl Replicas {
         self.topics.iter().filter(move |(_, partitions)| is_written(partitions)).map(|(topic, _)| topic)
     }
 
-    /// Something happened to a broker's process or disk, besides what is told with the methods below.
+    /// Handles a process or disk event, in addition to the specific methods for exits and faults.
     pub fn process_event(&mut self, node: i32, event: &ProcEvent) {
         self.shutdowns.process(node, event);
     }
 
-    /// Whether the cluster keeps eligible leader replicas.
+    /// Sets whether eligible leader replicas are enabled.
     pub fn eligible_leader_replicas(&mut self, kept: bool) {
         self.without_elr = !kept;
     }
 
-    /// The controller has registered the very process of a broker that runs now, and not one before it whose request was
-    /// late.
+    /// Records that the controller has registered the broker's running process, as opposed to an earlier
+    /// process whose request was delayed.
     pub fn own_registration(&mut self, broker: i32) {
         if self.shutdowns.registered(broker) {
             self.unclean.push(broker);
         }
     }
 
-    /// A controller that is gone now had registered a broker's process, without a word to anybody.
+    /// Records that a previous controller registered a broker's process without emitting an event.
     pub fn registered_unheard(&mut self, broker: i32) {
         self.shutdowns.registered(broker);
     }
 
-    /// A consumer has read the records of a partition below `to`.
+    /// Checks that a consumer could read the records of a partition below `to`.
     pub fn read(&mut self, at: &TopicPartition, to: i64) {
         if self.topics.of(&at.topic).is_empty() {
             return;
@@ -229,19 +233,19 @@ impl Replicas {
         noting(&mut self.breaches, at)(broken);
     }
 
-    /// Whether another broker leads a partition in a newer epoch than this one does.
+    /// Returns true if another broker leads the partition in its newest epoch.
     pub fn was_succeeded(&self, node: i32, at: &TopicPartition) -> bool {
         let known = self.topics.of(&at.topic).get(at.partition as usize);
         known.and_then(Partition::newest).is_some_and(|(_, leader)| leader != node)
     }
 
-    /// Who leads a partition in its newest epoch, and how far it is committed.
+    /// Returns the leader of a partition's newest epoch, and the committed end offset.
     pub fn led(&self, topic: &str, partition: i32) -> Option<(i32, i64)> {
         let known = self.topics.of(topic).get(partition as usize)?;
         known.newest().map(|(_, leader)| (leader, known.committed.end))
     }
 
-    /// Whether another broker coordinates a group in a newer epoch than this one does.
+    /// Returns true if another broker coordinates the group in the newest epoch.
     pub fn coordinates_no_more(&self, node: i32, group: &str) -> bool {
         let all = self.topics.of(GROUP_TOPIC);
         if all.is_empty() {
@@ -251,7 +255,7 @@ impl Replicas {
         of_group.newest().is_some_and(|(_, leader)| leader != node)
     }
 
-    /// What the controller had committed before anybody could tell of it.
+    /// Applies a state that a controller committed without emitting an event.
     pub fn refreshed(&mut self, at: &TopicPartition, state: &PartitionState) {
         let partition = self.partition(at);
         if partition.state.as_ref().is_none_or(|known| known.partition_epoch < state.partition_epoch) {
@@ -259,8 +263,8 @@ impl Replicas {
         }
     }
 
-    /// Compares what leaders take to be in sync with what the controller does, where either changed; `look` asks a broker
-    /// that runs for its view of a partition that it leads.
+    /// Compares the leaders' ISRs with the controller's where either has changed. `leader_view` returns a
+    /// running broker's view of a partition that it leads.
     pub fn compare(&mut self, look: impl Fn(i32, &TopicPartition) -> Option<LeaderIsr>) {
         for at in std::mem::take(&mut self.touched) {
             let Some(state) = &self.partition(&at).state else { continue };
@@ -286,17 +290,17 @@ impl Replicas {
         }
     }
 
-    /// Whether [`Replicas::compare`] has anything to compare.
+    /// Returns true if [`Replicas::compare`] has work to do.
     pub fn has_touched(&self) -> bool {
         !self.touched.is_empty() || !self.returned.is_empty() || !self.unclean.is_empty()
     }
 
-    /// Whether [`Replicas::take`] has anything to give.
+    /// Returns true if [`Replicas::take`] would return any violations.
     pub fn is_broken(&self) -> bool {
         !self.breaches.is_empty()
     }
 
-    /// What was broken since the last call.
+    /// Returns the violations since the last call.
     pub fn take(&mut self) -> Vec<Breach> {
         std::mem::take(&mut self.breaches)
     }
@@ -323,7 +327,7 @@ impl Replicas {
             let leads = replica.leads;
             found(log_matching::appended(partition, node, mark));
             if as_leader && leads.is_some() && leads == partition.newest().map(|(epoch, _)| epoch) {
-                // A coordinator writes for its producers, and counts nothing for them.
+                // A coordinator writes on behalf of its producers and does not use sequence numbers.
                 let sequence = if at.topic.starts_with("__") { -1 } else { mark.sequence };
                 found(partition.producers.appended(node, &BatchMark { sequence, ..*mark }));
                 partition.leader_log.end = mark.last_offset + 1;
@@ -359,7 +363,7 @@ impl Replicas {
         replica.high_watermark = to;
         if as_leader && to <= log_end {
             found(strong_isr::advanced(partition, &self.nodes, node, to));
-            // Later leaders owe nothing to the high watermark of an older epoch.
+            // Later leaders need not honor the high watermark of an older epoch.
             if leads != partition.newest().map(|(epoch, _)| epoch) {
                 self.any_drop |= losses::former_leader_advanced(partition, node, &self.clock);
             } else if to > partition.committed.end {
@@ -407,8 +411,8 @@ impl Replicas {
         }
     }
 
-    /// A compacted log goes on for ever, and what is known of its batches must not: what was compacted by the pass before
-    /// this one is forgotten.
+    /// Records a cleaner pass. A compacted log has no retention limit, so batches below the previous pass are
+    /// forgotten to bound memory.
     fn cleaned(&mut self, at: &TopicPartition, up_to: i64) {
         let partition = self.partition(at);
         if up_to > partition.cleaned {
@@ -417,7 +421,7 @@ impl Replicas {
         }
     }
 
-    /// From here on a broker is held to what the controller says of it.
+    /// Records a registration, from which on the controller's state applies to the broker again.
     fn registered(&mut self, node: i32) {
         if std::mem::take(&mut self.nodes.of(node).unproven) {
             self.returned.push(node);
@@ -434,7 +438,7 @@ impl Replicas {
             if was_unclean(before, after) {
                 partition.unclean_epoch = Some(after.leader_epoch);
             }
-            // Who hosts it no more goes on until it hears of that.
+            // A removed replica keeps running until its broker applies the change.
             for id in after.replicas.iter().filter(|id| !before.replicas.contains(id)) {
                 if let Some(replica) = partition.replicas.get_mut(id) {
                     replica.came_back = true;
@@ -452,8 +456,9 @@ impl Replicas {
     }
 }
 
-/// Whether somebody leads now who was neither in sync nor eligible. Where a reassignment takes the leader away, the last of
-/// the new replicas may join the ISR and lead with one change: then the old leader has vouched for it.
+/// Returns true if the new leader was in neither the ISR nor the ELR. A reassignment that removes the leader
+/// is an exception: the last new replica may join the ISR and become leader in one change, which the old
+/// leader has approved.
 pub fn was_unclean(before: &PartitionState, after: &PartitionState) -> bool {
     let elected = after.leader >= 0 && after.leader_epoch > before.leader_epoch;
     let candidate = before.isr.contains(&after.leader) || before.elr.contains(&after.leader);
@@ -463,8 +468,8 @@ pub fn was_unclean(before: &PartitionState, after: &PartitionState) -> bool {
     elected && !candidate && !handed_over
 }
 
-/// A new leader's log is the one whose producers count: if it continues the last leader's, they are the same below its
-/// end.
+/// Switches the producer state to a new leader's log. If that log continues the previous leader's, the state
+/// below its end is kept.
 fn follow_producers(partition: &mut Partition, node: i32, before: Option<i32>, start: i64) {
     let epochs = |node: &i32| partition.replicas.get(node).map(|r| r.epochs_below(start).last().copied());
     let same = before.is_some_and(|before| before == node || epochs(&before) == epochs(&node));

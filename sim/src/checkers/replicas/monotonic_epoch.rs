@@ -1,15 +1,16 @@
-//! `MonotonicEpoch`: leader epochs and partition epochs never go back, in the controller's state and inside a log.
+//! `MonotonicEpoch`: leader epochs and partition epochs never decrease, in the controller's state and within
+//! a log.
 //!
-//! What Kip101.tla, Kip279.tla and Kip320.tla of hachikuji/kafka-specification take for granted: "monotonically
-//! increasing leader epochs". In a log it is rule 2 of Kafka's `LeaderEpochFileCache`.
+//! Kip101.tla, Kip279.tla and Kip320.tla of hachikuji/kafka-specification assume "monotonically increasing
+//! leader epochs". Within a log, this is rule 2 of Kafka's `LeaderEpochFileCache`.
 
 use crate::checkers::{Checker, Seen};
 use broker_core::event::{BatchMark, PartitionState};
 
 use super::state::Replica;
 
-/// The controller committed a state after another. The last that an earlier controller has committed may be told twice: by
-/// the next one, and by itself when it hears of it.
+/// Checks two successive committed states. The last change of a previous controller may be reported twice: by
+/// the new controller, and by the old one when it learns of the commit.
 pub fn changed(before: &PartitionState, after: &PartitionState) -> Option<Seen> {
     if before == after {
         return None;
@@ -28,7 +29,7 @@ pub fn changed(before: &PartitionState, after: &PartitionState) -> Option<Seen> 
     })
 }
 
-/// A broker is about to append a batch.
+/// Checks a batch before it is added to the replica.
 pub fn appended(replica: &Replica, node: i32, mark: &BatchMark) -> Option<Seen> {
     let (last, _) = replica.epochs.last().filter(|(last, _)| *last > mark.epoch)?;
     Some(Checker::MonotonicEpoch.saw_at(

@@ -1,12 +1,13 @@
-//! `NoCommittedRecordLost`: every committed record lies in at least one replica's log.
+//! `NoCommittedRecordLost`: every committed record is in at least one replica's log.
 //!
-//! `NoCommittedRecordLostGlobally` of Vanlightly/kafka-tlaplus (kraft/kip-966/kip_966_properties.tla): it finds a loss
-//! also where nobody is left who could be elected. It is looked at when a log got shorter.
+//! This is `NoCommittedRecordLostGlobally` of Vanlightly/kafka-tlaplus
+//! (kraft/kip-966/kip_966_properties.tla). It detects a loss even if no electable replica is left. The check
+//! runs whenever a log becomes shorter.
 
 use super::state::Partition;
 use crate::checkers::{Checker, Seen};
 
-/// A replica's log got shorter by `what`.
+/// Checks a partition after a replica's log became shorter. `cause` describes the event.
 pub fn shortened(partition: &mut Partition, what: &str) -> Option<Seen> {
     let committed = partition.committed.end;
     if committed <= partition.log_start || partition.lost_told {

@@ -1,37 +1,38 @@
-//! `ReplicationQuorumSuperset`: without whom a leader commits nothing, its maximal ISR, holds all that may be elected: the
-//! controller's ISR and ELR.
+//! `ReplicationQuorumSuperset`: a leader's maximal ISR, which it needs for every commit, contains all
+//! electable replicas: the controller's ISR and ELR.
 //!
-//! `ReplicationQuorumSupersetProperty` of Vanlightly/kafka-tlaplus (kraft/kip-966/kip_966_properties.tla), for KIP-497 and
-//! KIP-966: it concerns a leader whose leader epoch is the controller's, and the second half only one whose ISR has
-//! `min.insync.replicas` members. It is looked at when the controller or the leader changed its mind.
+//! This is `ReplicationQuorumSupersetProperty` of Vanlightly/kafka-tlaplus
+//! (kraft/kip-966/kip_966_properties.tla), for KIP-497 and KIP-966. It applies to a leader whose leader epoch
+//! matches the controller's, and its second half only if the ISR has `min.insync.replicas` members. The check
+//! runs when the controller's or the leader's view changes.
 
 use crate::checkers::{Checker, Seen};
 use broker_core::event::PartitionState;
 
-/// What a leader itself takes to be in sync.
+/// A leader's own view of its ISR.
 #[derive(Clone, Debug, Default)]
 pub struct LeaderIsr {
-    /// The leader epoch that it knows.
     pub leader_epoch: i32,
-    /// The ISR as committed, as far as it knows.
+    /// The committed ISR, as far as the leader knows.
     pub committed: Vec<i32>,
-    /// The ISR with who is about to join.
+    /// The ISR including the replicas that are about to join.
     pub maximal: Vec<i32>,
-    /// A change of the ISR is under way.
+    /// True if an ISR change is in flight.
     pub pending: bool,
-    /// `min.insync.replicas`, as far as there are replicas.
+    /// `min.insync.replicas`, capped at the number of replicas.
     pub min_isr: usize,
 }
 
-/// Who may be elected: the ISR and the ELR, as far as they are replicas. The ELR may have others: Kafka never counts more
-/// than the replicas of partition 0 for `min.insync.replicas` (`getTopicEffectiveMinIsr`). So where a reassignment leaves
-/// fewer to another partition, it keeps those that it removed.
+/// Returns the electable brokers: the ISR, and the members of the ELR that are replicas. The ELR can contain
+/// others, because Kafka caps `min.insync.replicas` at the number of replicas of partition 0
+/// (`getTopicEffectiveMinIsr`): if a reassignment leaves another partition with fewer, the removed replicas
+/// stay in its ELR.
 pub fn candidates(state: &PartitionState) -> impl Iterator<Item = i32> {
     let elr = state.elr.iter().filter(|id| state.replicas.contains(id));
     state.isr.iter().chain(elr).copied()
 }
 
-/// Compares the controller's word with the leader's own.
+/// Compares the controller's state with the leader's view.
 pub fn compared(state: &PartitionState, leader: &LeaderIsr) -> Option<Seen> {
     if state.leader_epoch != leader.leader_epoch {
         return None;

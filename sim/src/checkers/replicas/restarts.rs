@@ -1,7 +1,7 @@
 //! The end of a broker's process, faults of its disk, and the logs that the next process opens.
 //!
-//! A broker opens its logs in bounded steps and can die between two of them. So each replica carries the way in which its
-//! last process ended, until that log is opened again.
+//! A broker opens its logs in bounded steps and can crash between two of them. Each replica therefore records
+//! how its last process ended, until its log is opened again.
 
 use broker_core::event::TopicPartition;
 
@@ -12,7 +12,7 @@ use crate::checkers::storage::{Opened, clean_mark, recovery, synced};
 use crate::checkers::{Detail, Subject};
 
 impl Replicas {
-    /// Records that a broker's process has ended. It leads nothing any more.
+    /// Records that a broker's process has ended, so it no longer leads any partition.
     pub fn process_gone(&mut self, node: i32) {
         let known = self.nodes.of(node);
         known.unproven |= known.rotten;

@@ -6,7 +6,7 @@
 use super::state::Partition;
 use crate::checkers::{Checker, Seen};
 
-/// A broker became leader. Its epoch is noted.
+/// Checks a new leader and records its epoch.
 pub fn became_leader(partition: &mut Partition, node: i32, epoch: i32) -> Option<Seen> {
     let other = partition.leaders.insert(epoch, node).filter(|other| *other != node)?;
     Some(

@@ -1,4 +1,4 @@
-//! What the checkers of replicas know: each replica's log as far as events tell of it, and what was committed.
+//! The model that the replica checkers derive from events: each replica's log, and the committed prefix.
 
 use std::collections::VecDeque;
 
@@ -22,18 +22,16 @@ pub enum Downfall {
     Disk,
 }
 
-/// What is known of one replica.
+/// The model of one replica.
 #[derive(Clone, Debug, Default)]
 pub struct Replica {
-    /// Its log end offset.
     pub log_end: i64,
-    /// Its high watermark.
     pub high_watermark: i64,
-    /// (leader epoch, offset at which it starts in this log), both rising; only of epochs that have records.
+    /// Pairs of leader epoch and start offset, both ascending. Only epochs that have records are listed.
     pub epochs: Vec<(i32, i64)>,
-    /// The leader epoch in which it leads.
+    /// The leader epoch, if this replica is the leader.
     pub leads: Option<i32>,
-    /// Its broker said that everything below is durable.
+    /// The offset below which the broker reported the log as flushed.
     pub flushed: i64,
     /// The offset to which the log was last truncated.
     pub truncated_to: i64,
@@ -43,13 +41,12 @@ pub struct Replica {
     pub fault: Option<DiskFault>,
     /// The end of the last process that had this log open.
     pub closed: Option<Moment>,
-    /// Its broker was taken away and came back. It may have deleted this log since, and then opens another one; if it heard
-    /// of both at once, it goes on with this one.
+    /// True if the broker was removed as a replica and added again. It may have deleted this log and will
+    /// then open a new one; if it applied both changes at once, it keeps this one.
     pub came_back: bool,
 }
 
 impl Replica {
-    /// It appended a batch.
     pub fn append(&mut self, mark: &BatchMark) {
         if self.epochs.last().is_none_or(|(epoch, _)| *epoch < mark.epoch) {
             self.epochs.push((mark.epoch, mark.base_offset));
@@ -57,7 +54,6 @@ impl Replica {
         self.log_end = mark.last_offset + 1;
     }
 
-    /// Its log was cut.
     pub fn truncate(&mut self, to: i64) {
         self.epochs.truncate(self.epochs.partition_point(|(_, start)| *start < to));
         (self.log_end, self.truncated_to) = (to, to);
@@ -71,23 +67,22 @@ impl Replica {
         self.log_end == self.truncated_to && (1..=cleaned).contains(&self.log_end)
     }
 
-    /// The epochs of the records below `offset`.
+    /// Returns the epochs of the records below `offset`.
     pub fn epochs_below(&self, offset: i64) -> &[(i32, i64)] {
         &self.epochs[..self.epochs.partition_point(|(_, start)| *start < offset)]
     }
 }
 
-/// A beginning of a log that was agreed on: how far it goes, and of which leader epochs it is.
+/// A prefix of a log, described by its end offset and its leader epochs.
 #[derive(Clone, Debug, Default)]
 pub struct Prefix {
-    /// Its end.
     pub end: i64,
-    /// The epochs of its records.
+    /// The epochs of its records, with their start offsets.
     pub epochs: Vec<(i32, i64)>,
 }
 
 impl Prefix {
-    /// It is now what `replica` has below `end`.
+    /// Sets the prefix to the records of `replica` below `end`.
     pub fn set(&mut self, replica: &Replica, end: i64) {
         let epochs = replica.epochs_below(end);
         // Nearly always only the end moves.
@@ -98,7 +93,7 @@ impl Prefix {
         self.end = end;
     }
 
-    /// It is now what `other` has below `end`.
+    /// Sets the prefix to the records of `other` below `end`.
     pub fn follow(&mut self, other: &Prefix, end: i64) {
         let epochs = &other.epochs[..other.epochs.partition_point(|(_, start)| *start < end)];
         if self.epochs != epochs {
@@ -120,8 +115,8 @@ impl Prefix {
         epoch_starts.filter(differs).min().unwrap_or(end)
     }
 
-    /// Whether a replica has all of it that lies above `start`. With LogMatching, equal epochs up to an offset mean equal
-    /// records up to it.
+    /// Returns true if a replica has all records of the prefix from `start` on. By `LogMatching`, equal
+    /// epochs up to an offset imply equal records.
     pub fn is_in(&self, replica: &Replica, start: i64) -> bool {
         if self.end <= start {
             return true;
@@ -135,53 +130,54 @@ impl Prefix {
     }
 }
 
-/// The epochs of the records at and above `start`.
+/// Returns the epochs of the records at and above `start`.
 fn above(epochs: &[(i32, i64)], start: i64) -> &[(i32, i64)] {
     let first = epochs.partition_point(|(_, s)| *s <= start).saturating_sub(1);
     &epochs[first..]
 }
 
-/// What is known of one partition.
+/// The model of one partition.
 #[derive(Clone, Debug, Default)]
 pub struct Partition {
-    /// By broker.
+    /// Keyed by broker id.
     pub replicas: SortedMap<i32, Replica>,
-    /// The batches that lie in any log.
+    /// The batches that are in any replica's log.
     pub batches: Batches,
-    /// What was committed: a leader's high watermark passed it.
+    /// The records that a leader's high watermark has passed.
     pub committed: Prefix,
     /// The log of the newest leader, including records that its disk has lost since.
     pub leader_log: Prefix,
     /// The faults, elections and dropped records; `None` while there are none.
     pub evidence: Option<Box<Evidence>>,
-    /// What consumers have read.
+    /// The records that consumers have read.
     pub read: Prefix,
     /// The producers in the newest leader's log.
     pub producers: Producers,
-    /// Everything below was deleted on purpose.
+    /// Records below this offset were deleted intentionally.
     pub log_start: i64,
-    /// Below this, some replica's log was compacted.
+    /// Some replica's log was compacted below this offset.
     pub cleaned: i64,
-    /// By leader epoch: who led.
+    /// The leader of each leader epoch.
     pub leaders: SortedMap<i32, i32>,
-    /// As the controller committed it last.
+    /// The last state that the controller committed.
     pub state: Option<PartitionState>,
     /// The time at which `state` was set.
     pub changed_at: SimTime,
-    /// A leader was elected uncleanly in this epoch: what it has is what there is.
+    /// The epoch of the last unclean election, whose leader's log is authoritative.
     pub unclean_epoch: Option<i32>,
-    /// That committed records are lost was told.
+    /// True if a loss of committed records has already been reported.
     pub lost_told: bool,
 }
 
 impl Partition {
-    /// Below this neither records nor epochs are compared: deleted, or compacted away.
+    /// Returns the offset below which neither records nor epochs are compared, because they were deleted or
+    /// compacted.
     pub fn start(&self) -> i64 {
         self.log_start.max(self.cleaned.min(self.committed.end))
     }
 
-    /// The first offset that was committed and that a log which ends at `end` lacks; the last one if its end is not what
-    /// is wrong with it.
+    /// Returns the first committed offset that a log ending at `end` lacks, or the last committed offset if
+    /// the log is long enough but diverges.
     pub fn first_missing(&self, end: i64) -> i64 {
         end.max(self.start()).min(self.committed.end - 1)
     }
@@ -194,54 +190,54 @@ impl Partition {
         ends.fold(self.leader_log.end, i64::max)
     }
 
-    /// The newest leader epoch, and who leads in it.
+    /// Returns the newest leader epoch and its leader.
     pub fn newest(&self) -> Option<(i32, i32)> {
         self.leaders.last_key_value().map(|(epoch, node)| (*epoch, *node))
     }
 
-    /// A broker's replica; a new one is added.
+    /// Returns a broker's replica, and adds it if it is new.
     #[inline(always)]
     pub fn replica(&mut self, node: i32) -> &mut Replica {
         self.replicas.get_or_default(node)
     }
 
-    /// Whether a replica holds everything that was committed: as far, and of the same leader epochs.
+    /// Returns true if a replica holds all committed records, with the same leader epochs.
     pub fn has_committed(&self, node: i32) -> bool {
         self.committed.end <= self.log_start
             || self.replicas.get(&node).is_some_and(|r| self.committed.is_in(r, self.start()))
     }
 }
 
-/// The batches that were ever appended anywhere, each with the broker that did it first, by base offset and leader epoch.
+/// The batches that any replica has appended, sorted by base offset and leader epoch.
 ///
-/// Nearly every batch comes behind all others, or is one of the last ones, and what lies below a log start is cut off.
+/// Nearly every batch is inserted at or near the end, and batches below the log start offset are removed from
+/// the front.
 #[derive(Clone, Debug, Default)]
 pub struct Batches(VecDeque<Known>);
 
-/// A batch, as far as two logs are compared by it.
+/// The properties of a batch by which two logs are compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Known {
     base_offset: i64,
-    /// Its last offset.
     pub last_offset: i64,
     epoch: i32,
-    /// Its size in bytes.
+    /// Size in bytes.
     pub size: u32,
-    /// Its CRC-32C.
+    /// CRC-32C of the batch.
     pub crc: u32,
-    /// Who appended it first.
+    /// The broker that appended it first.
     pub node: i32,
 }
 
 impl Known {
-    /// Whether this is the batch of which a mark tells.
+    /// Returns true if `mark` describes the same batch.
     pub fn is(&self, mark: &BatchMark) -> bool {
         (self.last_offset, self.size, self.crc) == (mark.last_offset, mark.size, mark.crc)
     }
 }
 
 impl Batches {
-    /// Notes what a broker appended, or gives what was known in its place.
+    /// Records a batch, or returns the one already known at its offset and epoch.
     #[inline(always)]
     pub fn note(&mut self, mark: &BatchMark, node: i32) -> Option<Known> {
         let BatchMark { base_offset, last_offset, epoch, size, crc, .. } = *mark;
@@ -280,14 +276,14 @@ impl Batches {
         }
     }
 
-    /// Only the last so many are remembered.
+    /// Drops the oldest batch if there are more than `count`.
     pub fn keep(&mut self, count: usize) {
         if self.0.len() > count {
             self.0.pop_front();
         }
     }
 
-    /// What lies below an offset was deleted.
+    /// Forgets the batches below an offset.
     pub fn forget_below(&mut self, offset: i64) {
         while self.0.front().is_some_and(|known| known.base_offset < offset) {
             self.0.pop_front();

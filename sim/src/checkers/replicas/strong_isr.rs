@@ -1,14 +1,14 @@
-//! `StrongIsr`: every member of a leader's ISR has everything below the leader's high watermark.
+//! `StrongIsr`: every member of a leader's ISR has all records below the leader's high watermark.
 //!
-//! `StrongIsr` of hachikuji/kafka-specification (KafkaReplication.tla). The ISR is that which the controller committed;
-//! a leader that was deposed has one of the past, and does not count. Nor does a member whose disk lost something and
-//! that the controller has not registered again: when it does, it takes it out of the ISR (KIP-966).
+//! This is `StrongIsr` of hachikuji/kafka-specification (KafkaReplication.tla). The ISR is the one that the
+//! controller committed, so a deposed leader is not checked. Neither is a member whose disk lost data and
+//! that has not registered again: its registration removes it from the ISR (KIP-966).
 
 use super::Nodes;
 use super::state::Partition;
 use crate::checkers::{Checker, Detail, Seen};
 
-/// A leader moved its high watermark.
+/// Checks a leader's new high watermark.
 pub fn advanced(partition: &Partition, nodes: &Nodes, leader: i32, high_watermark: i64) -> Option<Seen> {
     let state = partition.state.as_ref()?;
     let leads = partition.replicas.get(&leader)?.leads?;

@@ -7,16 +7,16 @@ use wire::same_name;
 
 use super::state::Partition;
 
-/// Sorted by name. Nearly every event is of the same topic as the one before it.
+/// The topics, sorted by name. Nearly every event concerns the same topic as the previous one.
 #[derive(Clone, Debug, Default)]
 pub struct Topics {
     all: Vec<(Arc<str>, Vec<Partition>)>,
-    /// The place of the topic that was asked for last.
+    /// Index of the most recently used topic.
     recent: usize,
 }
 
 impl Topics {
-    /// A partition; new ones are added.
+    /// Returns a partition, and adds it if it is new.
     #[inline(always)]
     pub fn partition(&mut self, at: &TopicPartition) -> &mut Partition {
         let is_there = |(name, partitions): &(Arc<str>, Vec<Partition>)| {
@@ -35,25 +35,24 @@ impl Topics {
             place
         });
         let partitions = &mut self.all[self.recent].1;
-        let index = usize::try_from(at.partition).expect("partitions are numbered from 0");
+        let index = usize::try_from(at.partition).expect("partition numbers are not negative");
         if index >= partitions.len() {
             partitions.resize_with(index + 1, Partition::default);
         }
     }
 
-    /// The partitions of a topic; none of one that nobody has told of.
+    /// Returns the partitions of a topic; empty if the topic is unknown.
     pub fn of(&self, topic: &str) -> &[Partition] {
         self.find(topic).map_or(&[], |place| &self.all[place].1)
     }
 
-    /// A topic is gone.
     pub fn remove(&mut self, topic: &str) {
         if let Ok(place) = self.find(topic) {
             self.all.remove(place);
         }
     }
 
-    /// All partitions that are known.
+    /// Returns all known partitions.
     pub fn all(&self) -> Vec<TopicPartition> {
         let of_topic = |(topic, partitions): &(Arc<str>, Vec<Partition>)| {
             let topic = topic.clone();
@@ -67,7 +66,7 @@ impl Topics {
         self.all.iter().map(|(topic, partitions)| (&**topic, partitions.as_slice()))
     }
 
-    /// What is known of all partitions.
+    /// Returns the models of all partitions.
     pub fn values_mut(&mut self) -> impl Iterator<Item = &mut Partition> {
         self.all.iter_mut().flat_map(|(_, partitions)| partitions)
     }

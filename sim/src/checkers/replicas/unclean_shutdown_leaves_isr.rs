@@ -1,15 +1,17 @@
-//! `UncleanShutdownLeavesIsr`: a broker that comes back after its process had not said goodbye is in no ISR and eligible
-//! for no election, from its registration on.
+//! `UncleanShutdownLeavesIsr`: once a broker has registered after an unclean shutdown, it is in no ISR and no
+//! ELR.
 //!
-//! KIP-966: it may have lost what it had not flushed (`ReplicationControlManager.handleUncleanBrokerShutdown`). A partition
-//! whose last member it was has nobody until somebody eligible is there. Without eligible leader replicas Kafka keeps the
-//! last member of an ISR whatever befell it, and takes it from the other ISRs.
+//! Under KIP-966 it may have lost unflushed records
+//! (`ReplicationControlManager.handleUncleanBrokerShutdown`). A partition whose last ISR member it was stays
+//! without a leader until an eligible replica is available. Without eligible leader replicas, Kafka always
+//! keeps the last member of an ISR, and removes the broker only from the other ISRs.
 
 use broker_core::event::PartitionState;
 
 use crate::checkers::{Checker, Seen};
 
-/// A broker was registered after an unclean shutdown; `elr`: with eligible leader replicas.
+/// Checks a partition after a broker registered following an unclean shutdown. `elr` is true if eligible
+/// leader replicas are enabled.
 pub fn registered(broker: i32, state: &PartitionState, elr: bool) -> Option<Seen> {
     let PartitionState { isr, elr: eligible, .. } = state;
     let in_isr = isr.contains(&broker) && (elr || isr.len() > 1);

@@ -1,11 +1,12 @@
-//! `ValidHighWatermark`: a high watermark lies within its log, and a leader's never goes back within an epoch.
+//! `ValidHighWatermark`: a high watermark is within its log, and a leader's never decreases within an epoch.
 //!
-//! `ValidHighWatermark` of hachikuji/kafka-specification (KafkaReplication.tla). A follower's may go back, and so may a
-//! partition's after an election: a new leader begins with what it knew as a follower.
+//! This is `ValidHighWatermark` of hachikuji/kafka-specification (KafkaReplication.tla). A follower's high
+//! watermark may decrease, and so may a partition's after an election, because a new leader starts with the
+//! value that it had as a follower.
 
 use crate::checkers::{Checker, Seen};
 
-/// A broker moved its high watermark from `before` to `to`.
+/// Checks a broker that moved its high watermark from `before` to `to`.
 pub fn moved(node: i32, before: i64, to: i64, log_end: i64, as_leader: bool) -> Option<Seen> {
     if to > log_end {
         return Some(Checker::ValidHighWatermark.saw(format!(

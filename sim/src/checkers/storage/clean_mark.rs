@@ -1,12 +1,13 @@
-//! `CleanMarkHoldsOnce`: a broker takes its logs for closed in order only if its last process has closed them.
+//! `CleanMarkHoldsOnce`: a broker treats its logs as cleanly closed only if its last process closed them.
 //!
-//! The mark of a clean shutdown holds for one start: it goes before any log is opened (KAFKA-10471, `LogManager.java`), so
-//! that whoever dies afterwards has its logs recovered. [`Shutdowns`](super::shutdowns::Shutdowns) says who cannot have
-//! left a mark.
+//! The clean shutdown marker is valid for one start. It is deleted before any log is opened (KAFKA-10471,
+//! `LogManager.java`), so that a later crash leads to recovery. [`Shutdowns`](super::shutdowns::Shutdowns)
+//! determines which processes cannot have left a marker.
 
 use crate::checkers::{Checker, Seen};
 
-/// A node has opened its logs; `unmarked`: its last process died without closing them.
+/// Checks a node that has opened its logs. `unmarked` is true if its last process crashed without closing
+/// them.
 pub fn started(node: i32, clean: bool, unmarked: bool) -> Option<Seen> {
     (clean && unmarked).then(|| {
         Checker::CleanMarkHoldsOnce.saw(format!(

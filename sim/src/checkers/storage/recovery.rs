@@ -1,16 +1,16 @@
-//! `RecoveryKeepsPromised`: a log that is opened after its process died has everything that was appended to it, at the
-//! same place and of the same leader epochs.
+//! `RecoveryKeepsPromised`: a log that is reopened after a process crash has all appended records, at the
+//! same offsets and with the same leader epochs.
 //!
-//! Kafka acknowledges from the page cache, and its promise for `kill -9` is that nothing is lost: recovery
-//! (`LogLoader.java`) may cut what is torn, and a process that dies between two inputs tears nothing. Nor may the first
-//! offset have moved on. For what is below the recovery point a power loss changes nothing: see `synced.rs`.
+//! Kafka acknowledges from the page cache, and guarantees that `kill -9` loses nothing: recovery
+//! (`LogLoader.java`) may truncate a torn write, but a process that crashes between two inputs leaves none.
+//! The log start offset must not have advanced either. For power losses, see `synced.rs`.
 
 use super::Opened;
 use crate::checkers::replicas::state::Replica;
 use crate::checkers::{Checker, Seen};
 
-/// A log was opened again whose page cache had survived; `log_start` is the highest that anybody was told, and what lies
-/// below `cleaned` may have lost epochs.
+/// Checks a reopened log whose page cache survived. `log_start` is the highest log start offset reported so
+/// far; below `cleaned`, epochs may be missing.
 pub fn opened(before: &Replica, log_start: i64, cleaned: i64, found: &Opened<'_>) -> Option<Seen> {
     let Opened { node, .. } = *found;
     if found.log_end < before.log_end {

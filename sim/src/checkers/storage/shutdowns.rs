@@ -1,37 +1,38 @@
-//! How the processes of nodes ended: in order, or in a way in which they cannot have marked their logs as closed.
+//! Tracks whether each node's last process shut down cleanly, or cannot have written the clean shutdown
+//! marker.
 //!
-//! A node takes the mark of a clean shutdown away when it opens its log directories, and writes it again when its
-//! controlled shutdown is over. Who is killed between the two leaves none; who is killed after it was asked to go may have
-//! written it already, and is not judged.
+//! A node deletes the marker when it opens its log directories, and writes it again at the end of its
+//! controlled shutdown. A process that is killed in between leaves no marker. One that is killed after a stop
+//! request may already have written it, and is not checked.
 
 use broker_core::event::Event;
 use wire::sorted::SortedMap;
 
 use crate::world::ProcEvent;
 
-/// What is known of a node's processes.
+/// The shutdown state of one node.
 #[derive(Clone, Copy, Debug, Default)]
 struct Life {
-    /// Its process has opened what lies on its disk.
+    /// True if the process has opened its log directories.
     open: bool,
-    /// Its process may have written the mark.
+    /// True if the process may have written the marker.
     leaving: bool,
-    /// The controller has registered this process.
+    /// True if the controller has registered this process.
     registered: bool,
-    /// A log directory failed: what lies there, marks included, is as it was before.
+    /// True if a log directory has failed. Its contents, including any marker, stay unchanged.
     offline: bool,
-    /// What was there when its last process died bears no mark, and the page cache has outlived it.
+    /// True if the last process crashed without writing the marker, and the page cache survived.
     unmarked: bool,
-    /// A process of it has died that did not say goodbye, and none was registered since.
+    /// True if a process shut down uncleanly and none has registered since.
     unclean: bool,
 }
 
-/// How the last processes of all nodes ended.
+/// The shutdown state of all nodes.
 #[derive(Clone, Debug, Default)]
 pub struct Shutdowns(SortedMap<i32, Life>);
 
 impl Shutdowns {
-    /// Something happened to a node's process or disk.
+    /// Handles an event of a node's process or disk.
     pub fn process(&mut self, node: i32, event: &ProcEvent) {
         let life = self.0.entry(node).or_default();
         match event {
@@ -47,8 +48,8 @@ impl Shutdowns {
                 }
                 life.open = false;
             }
-            // That the mark is gone may not have reached the disk. Whom the controller has registered since then has
-            // another broker epoch than the mark says.
+            // The deletion of the marker may not have reached the disk. If the broker has registered since,
+            // its broker epoch differs from the one in the marker.
             ProcEvent::PowerLost { .. } => {
                 if life.open {
                     life.unmarked = false;
@@ -63,10 +64,10 @@ impl Shutdowns {
         }
     }
 
-    /// A node said something.
+    /// Handles an event of a node.
     pub fn hear(&mut self, node: i32, event: &Event) {
         match event {
-            // It was asked to go, and has not written the mark yet.
+            // The node is shutting down but has not written the marker yet.
             Event::ControlledShutdownStarted => self.of(node).leaving = false,
             Event::ControlledShutdownCompleted { .. } => self.of(node).leaving = true,
             Event::LogDirOffline { .. } => self.of(node).offline = true,
@@ -74,12 +75,12 @@ impl Shutdowns {
         }
     }
 
-    /// A node has opened its logs. Whether there can be no mark of a clean shutdown.
+    /// Records that a node has opened its logs. Returns true if there cannot be a clean shutdown marker.
     pub fn started(&mut self, node: i32) -> bool {
         std::mem::take(&mut self.of(node).unmarked)
     }
 
-    /// The controller registered a node's process. Whether one died before it that had not said goodbye.
+    /// Records the registration of a node's process. Returns true if an earlier process shut down uncleanly.
     pub fn registered(&mut self, node: i32) -> bool {
         let life = self.of(node);
         life.registered = true;
@@ -112,7 +113,7 @@ mod tests {
         let exits = ProcEvent::Exited { code: 0 };
         let mut stopped = lived(&[ProcEvent::Running, ProcEvent::AskedToStop, exits.clone()]);
         assert!(!stopped.started(1) && !stopped.registered(1));
-        // It had opened nothing yet.
+        // The process had not opened its logs yet.
         let mut early = lived(&[ProcEvent::Running, exits, ProcEvent::Killed]);
         assert!(!early.started(1) && !early.registered(1));
     }

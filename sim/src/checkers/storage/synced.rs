@@ -1,14 +1,14 @@
-//! `SyncedSurvivesPowerLoss`: what a broker has synced is there after a power loss.
+//! `SyncedSurvivesPowerLoss`: records that a broker has synced survive a power loss.
 //!
-//! A broker's recovery point says how far its log is durable (`UnifiedLog.java`: "everything below is flushed"). What lies
-//! above may be gone, in part or whole; what lies below may not, unless the disk lied, or is another one. The same holds
-//! of the leader epochs of what lies below.
+//! A broker's recovery point marks how far its log is durable (`UnifiedLog.java`: "everything below is
+//! flushed"). Records above it may be lost in part or entirely. Records below it, and their leader epochs,
+//! must survive unless the disk faked its syncs or was replaced.
 
 use super::Opened;
 use crate::checkers::replicas::state::Replica;
 use crate::checkers::{Checker, Seen};
 
-/// A log was opened after its host had lost power.
+/// Checks a log that was reopened after a power loss.
 pub fn opened(before: &Replica, log_start: i64, cleaned: i64, found: &Opened<'_>) -> Option<Seen> {
     let Opened { node, .. } = *found;
     let synced = before.flushed.min(before.log_end);

@@ -1,4 +1,5 @@
-//! Why a group has not read and committed everything. Each partition with lag needs a reason of its own.
+//! Exemptions for a group that has not read and committed everything. Each partition with lag needs its own
+//! reason.
 
 use broker_core::coordinator::group::GroupView;
 use broker_core::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC};
@@ -43,7 +44,7 @@ pub fn allowed_lag(name: &str, look: &Look<'_>) -> i64 {
         + group.partitions().iter().filter(|at| group.not_expected(at).is_some()).filter_map(lag).sum::<i64>()
 }
 
-/// Returns whether no committed record lies at or behind `offset`; `None` is the start of the log.
+/// Returns true if there is no committed record at or after `offset`; `None` is the start of the log.
 pub(super) fn is_read(topic: &str, partition: i32, offset: Option<i64>, look: &Look<'_>) -> bool {
     let Some(log) = look.log(topic, partition) else { return false };
     let from = offset.unwrap_or(log.log_start_offset());
@@ -54,7 +55,7 @@ pub(super) fn is_read(topic: &str, partition: i32, offset: Option<i64>, look: &L
         })
 }
 
-/// Returns the clients of a group that run.
+/// Returns the running clients of a group.
 fn members<'a>(group: &str, look: &Look<'a>) -> Vec<&'a Client> {
     look.player
         .scenario
@@ -96,7 +97,7 @@ fn of_blocked_copier(client: &Client, damage: &Damage, look: &Look<'_>) -> Optio
         .then_some(Excuse::Damaged)
 }
 
-/// A group as its coordinator has it now.
+/// The coordinator's current view of a group.
 struct Group<'a> {
     name: &'a str,
     view: GroupView,
@@ -123,7 +124,7 @@ impl Group<'_> {
         owner.map(|member| &*member.client_id)
     }
 
-    /// Returns why the scenario does not ask for commits of a partition.
+    /// Returns the reason why the scenario expects no commits for a partition.
     fn not_expected(&self, partition: &TopicPartition) -> Option<Excuse> {
         let subscribes =
             |client: &&Client| subscription(client).iter().any(|topic| **topic == *partition.topic);

@@ -18,62 +18,64 @@ use crate::runner::view::Look;
 use crate::scenario::{Client, ClientKind, Commit};
 use crate::world::ProcState;
 
-/// What a step at the end expects something of.
+/// The subject of an expectation in the liveness phase.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Subject {
     /// Nodes and partitions.
     Cluster,
-    /// A producer gets messages through.
+    /// A producer gets acknowledgements.
     Producer(String),
     /// A group is stable.
     Group(String),
-    /// A group stays stable while nothing happens.
+    /// A group stays stable while the cluster is idle.
     Calm(String),
     /// A group has read everything.
     Lag(String),
-    /// A consumer with partitions of its own has committed for its group.
+    /// A consumer with manually assigned partitions has committed for its group.
     Commits(String),
 }
 
-/// Why somebody need not get on.
+/// The reason why a client, group or partition need not make progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Excuse {
-    /// The end of a run tells more of it, and knows what cannot be mended.
+    /// The checks at the end of the run diagnose this better, since they know which damage is permanent.
     ToldAtTheEnd,
-    /// It ended by an error that no client of Kafka survives, or a step ended it.
+    /// The client exited with an error that is fatal for Kafka's clients too, or a step stopped it.
     HasEnded,
-    /// It has sent as many messages as it was to send.
+    /// The producer has a fixed message count.
     NothingToSend,
-    /// Somebody deleted the topic, or nobody ever made it.
+    /// The topic was deleted or never created.
     NoTopic,
     /// Never returned: Kafka limits `min.insync.replicas` to the number of replicas (`Partition.effectiveMinIsr`), so a
     /// complete ISR accepts every write.
     TooFewReplicas,
     /// The topic is compacted, and its messages have no keys.
     NoKeys,
-    /// A command has made it compacted since, and its messages have no keys.
+    /// A command made the topic compacted, and its messages have no keys.
     NoKeysAnyMore,
-    /// What was lost was not promised, and only a person can go on from there.
+    /// Data was lost without violating a guarantee, and recovery needs an operator.
     Damaged,
     /// The network itself loses or delays packets, so a session may end at any time.
     Unreliable,
     /// A classic member closes its idle connection to the only broker, forgets its metadata and joins again, as Kafka's
     /// consumer does (`scenarios/anomalies/A55.json`).
     Rebootstraps,
-    /// Its last commits were lost, which was not promised otherwise. Who commits only what it reads does not repeat them.
+    /// The last commits were lost without violating a guarantee. A consumer that commits only after reading
+    /// does not repeat them.
     CommitsLost,
-    /// It became a classic group, and its coordinator moved before the rebalance (`scenarios/anomalies/A57.json`).
+    /// The group was downgraded to the classic protocol, and its coordinator moved before the rebalance
+    /// (`scenarios/anomalies/A57.json`).
     RebalanceForgotten,
-    /// It does not commit what it reads.
+    /// The consumer never commits.
     NeverCommits,
-    /// Partitions were added while a static member was away: who comes back takes them for assigned, as Kafka's consumer
-    /// does (`scenarios/anomalies/A53.json`).
+    /// Partitions were added while a static member was away. On its return it assumes that they are assigned,
+    /// as Kafka's consumer does (`scenarios/anomalies/A53.json`).
     AddedUnseen,
-    /// Offsets are left of a topic that no member reads any more.
+    /// The group has offsets for a topic that no member subscribes to any more.
     NobodyReads,
-    /// Behind the committed offset there are only markers and what was aborted.
+    /// Only markers and aborted records follow the committed offset.
     NothingToRead,
-    /// Its topic was deleted and created again, and the new log has not reached the consumer's old position.
+    /// The topic was deleted and created again, and the new log has not reached the consumer's old position.
     TopicReplaced,
 }
 
@@ -101,18 +103,18 @@ impl Excuse {
         })
     }
 
-    /// Returns whether it applies only after the expectation has failed. Every real exemption does.
+    /// Returns true if this applies only after the expectation has failed, as every real exemption does.
     pub fn needs_a_try(self) -> bool {
         self.kind().is_some()
     }
 }
 
-/// Why this need not even be tried, if so.
+/// Returns the reason why an expectation need not be attempted at all, if there is one.
 pub fn beforehand(subject: &Subject, look: &Look<'_>) -> Option<Excuse> {
     of(subject, look).filter(|excuse| !excuse.needs_a_try())
 }
 
-/// Why this need not be, if so.
+/// Returns the reason why an expectation need not hold, if there is one.
 pub fn of(subject: &Subject, look: &Look<'_>) -> Option<Excuse> {
     match subject {
         Subject::Cluster => Some(Excuse::ToldAtTheEnd),
@@ -129,13 +131,13 @@ pub fn of(subject: &Subject, look: &Look<'_>) -> Option<Excuse> {
     }
 }
 
-/// Whether a process runs, or is about to.
+/// Returns true if a process is running or starting.
 pub fn runs(look: &Look<'_>, name: &str) -> bool {
     let state = look.world.proc(name).map(|proc| look.world.state(proc));
     matches!(state, Some(ProcState::Starting | ProcState::Running))
 }
 
-/// The groups that have members which run.
+/// Returns the groups that have running members.
 pub fn groups(look: &Look<'_>) -> SortedSet<String> {
     let clients = look.player.scenario.clients.iter().filter(|client| is_alive(look, client));
     let group = |client: &Client| match &client.kind {
@@ -146,8 +148,8 @@ pub fn groups(look: &Look<'_>) -> SortedSet<String> {
     clients.filter_map(group).collect()
 }
 
-/// Whether a client runs, or would if it had not asked its library for something out of order. No program of a scenario
-/// does that unless one of the two is wrong.
+/// Returns true if a client is running, or exited with an illegal-state error. That error indicates a bug in
+/// the workload or the client library, so it is no reason for an exemption.
 fn is_alive(look: &Look<'_>, client: &Client) -> bool {
     let out_of_order = look.client(&client.name).is_some_and(|stats| stats.ended_in_illegal_state);
     out_of_order || client.processes().iter().any(|name| runs(look, name))
@@ -269,7 +271,8 @@ fn is_compacted(topic: &str, look: &Look<'_>) -> bool {
         .is_some_and(|log| log.config().compact)
 }
 
-/// Whether a producer writes messages without keys to a topic, or to one whose records are copied on to it.
+/// Returns true if a producer writes messages without keys to the topic, or to a topic that is copied into
+/// it.
 fn is_keyless(name: &str, look: &Look<'_>) -> bool {
     let (mut sources, mut looked_at) = (vec![name], 0);
     while let Some(&source) = sources.get(looked_at) {
@@ -289,8 +292,8 @@ fn is_keyless(name: &str, look: &Look<'_>) -> bool {
     false
 }
 
-/// How many markers may be the last that is written to what a group reads: who copies commits only what it has read, and
-/// so not what lies behind the last record.
+/// Returns the maximum number of trailing markers in the topics that a group reads. A transactional client
+/// commits only the records that it has read, and not the markers after them.
 pub fn markers(group: &str, look: &Look<'_>) -> usize {
     let clients = &look.player.scenario.clients;
     let into = |topic: &str| {

@@ -1,5 +1,5 @@
-//! What operators do while everything else goes wrong: commands on the lab host, in the background. They are not judged
-//! by what they print: a cluster in trouble may refuse them.
+//! Operator actions during chaos: commands that run in the background on the lab host. Their output is not
+//! checked, because a degraded cluster may reject them.
 
 use serde_json::{Value, json};
 use wire::drive::Nanos;
@@ -10,12 +10,12 @@ use super::keys;
 use crate::runner::build::bootstrap;
 use crate::world::chance::Chance;
 
-/// The topic that chaos makes, grows and deletes. It never touches the clients' topics in this way.
+/// The topic that chaos creates, grows and deletes. It never does this to the clients' topics.
 pub const SCRATCH: &str = "chaos-scratch";
 
 const PREFERRED: &str = "kafka-leader-election --election-type preferred --all-topic-partitions";
 
-/// What an operator could do at this moment.
+/// Returns the operator actions that are possible at this moment.
 pub fn candidates(draw: &Draw<'_>, chance: &mut Chance) -> Vec<Candidate> {
     let (deed, number) = (chance.below(9), chance.below(1 << 32));
     let brokers: Vec<String> =
@@ -33,10 +33,10 @@ fn rolling(brokers: Vec<String>) -> Candidate {
     Candidate { keys: vec![keys::ROLLING.to_owned()], rolling: brokers, ..Candidate::default() }
 }
 
-/// A step that runs a command in the background.
+/// Builds a step that runs a command in the background.
 fn in_background(draw: &Draw<'_>, words: &str, files: Value, again: &str) -> Value {
     let servers: Vec<String> = bootstrap(&draw.player.scenario).iter().map(ToString::to_string).collect();
-    let (tool, rest) = words.split_once(' ').expect("a tool with options");
+    let (tool, rest) = words.split_once(' ').expect("the command line has a tool name and options");
     let line = format!("{tool} --bootstrap-server {} {rest}", servers.join(","));
     let name = format!("chaos-{}-{}{again}", draw.player.chaos_count, draw.slot.number);
     let mut step = json!({ "command": line, "background": name });
@@ -50,8 +50,8 @@ fn command(draw: &Draw<'_>, words: String, files: Value) -> Candidate {
     Candidate { begin: vec![in_background(draw, &words, files, "")], ..Candidate::default() }
 }
 
-/// A voter of a quorum whose voters can be changed is taken out and put back. While it is out it counts as one that is
-/// down, so that nothing befalls the others.
+/// Removes a voter from a dynamic quorum and adds it back later. In between it counts as down, which protects
+/// the other voters from faults.
 pub fn voters(draw: &Draw<'_>, lasts: Nanos) -> Vec<Candidate> {
     let Some(raft) = furthest_raft(draw.player, draw.world).filter(|raft| raft.kraft_version() > 0) else {
         return Vec::new();
@@ -79,14 +79,15 @@ pub fn voters(draw: &Draw<'_>, lasts: Nanos) -> Vec<Candidate> {
     draw.plan.order(draw.slot, &names).into_iter().map(candidate).collect()
 }
 
-/// Leaders from those who may have lost what was committed.
+/// Runs an unclean election, which may choose replicas that lack committed records.
 pub fn unclean_election(draw: &Draw<'_>) -> Candidate {
     let words = "kafka-leader-election --election-type unclean --all-topic-partitions";
     command(draw, words.to_owned(), Value::Null)
 }
 
-/// A partition of a client's topic gets its replicas in another order or elsewhere. Only one that is whole, and that no
-/// reassignment is moving: giving one up half-way could leave too few in sync.
+/// Reorders or moves the replicas of a partition of a client's topic. Only fully replicated partitions
+/// without an ongoing reassignment qualify, because abandoning a reassignment halfway could leave too few
+/// replicas in sync.
 fn reassignments(draw: &Draw<'_>, number: u64) -> Vec<Candidate> {
     let Some(image) = newest_image(draw.player, draw.world) else { return Vec::new() };
     let brokers = draw.player.scenario.cluster.brokers();
@@ -96,8 +97,8 @@ fn reassignments(draw: &Draw<'_>, number: u64) -> Vec<Candidate> {
     }
     let mut all = Vec::new();
     for name in draw.plan.order(draw.slot, &names) {
-        let (topic, partition) = name.rsplit_once('-').expect("it was made so");
-        let number_of: i32 = partition.parse().expect("it was made so");
+        let (topic, partition) = name.rsplit_once('-').expect("the name was formatted as topic-partition above");
+        let number_of: i32 = partition.parse().expect("the name was formatted as topic-partition above");
         let Some(state) = image.topics.topic_named(topic).and_then(|t| t.partitions.get(&number_of)) else {
             continue;
         };
@@ -121,7 +122,7 @@ fn reassignments(draw: &Draw<'_>, number: u64) -> Vec<Candidate> {
     all
 }
 
-/// Settings that change how a topic is kept, not what is promised of it.
+/// Changes a topic setting that affects storage but none of the topic's guarantees.
 fn settings(draw: &Draw<'_>, number: u64) -> String {
     let settings = [
         "segment.bytes=1048576",
@@ -144,7 +145,7 @@ fn settings(draw: &Draw<'_>, number: u64) -> String {
     format!("kafka-configs --alter --entity-type topics --entity-name {topic} {how}")
 }
 
-/// The scratch topic comes, grows, goes, and comes again under its name.
+/// Creates, grows or deletes the scratch topic, so that over time it is also recreated under the same name.
 fn scratch(draw: &Draw<'_>, deed: u64, number: u64) -> String {
     let factor = draw.player.scenario.cluster.brokers().len().min(3);
     let (few, more) = (1 + number % 3, 4 + number % 5);

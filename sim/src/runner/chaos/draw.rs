@@ -1,8 +1,8 @@
-//! What faults are like: for each kind the candidates for one moment, in the order in which they are tried.
+//! Generates the candidate faults of each kind for one slot, in the order in which they are tried.
 //!
-//! A candidate is made of steps of a scenario file, as JSON: what chaos does is what a file could say. All draws are
-//! made whether a candidate is possible or not, so that the state of the cluster decides what happens and never what is
-//! drawn.
+//! A candidate consists of scenario steps in JSON, so chaos can only do what a scenario file could. All
+//! random numbers are drawn whether or not a candidate is possible: the cluster's state affects which fault
+//! happens, but never the random sequence.
 
 use serde_json::{Value, json};
 use wire::drive::Nanos;
@@ -16,51 +16,46 @@ use crate::scenario::{ChaosKind, ClientKind};
 use crate::world::chance::Chance;
 use crate::world::{Between, ProcState, World};
 
-/// How a fault ends.
+/// Actions that end a fault, in order.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct End {
-    /// These processes are killed if they live.
+    /// Processes to kill, if they are alive.
     pub down: Vec<String>,
-    /// These steps.
+    /// Steps to execute.
     pub steps: Vec<Value>,
-    /// These processes run again.
+    /// Processes to start or resume.
     pub recover: Vec<String>,
 }
 
-/// A fault that could come now.
+/// A fault that could be injected now.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Candidate {
-    /// How it begins.
+    /// Steps that inject the fault.
     pub begin: Vec<Value>,
-    /// How it ends.
     pub end: End,
-    /// What it does to what is kept.
+    /// Effect on the properties in `keep`.
     pub harm: Harm,
-    /// How long.
     pub lasts: Nanos,
-    /// What it occupies: nothing else is done to it meanwhile.
+    /// Resources that the fault occupies. No other fault may use them while it is active.
     pub keys: Vec<String>,
-    /// Brokers that are stopped and started in turn from now on.
+    /// Brokers to restart one by one, starting now.
     pub rolling: Vec<String>,
-    /// What follows, so long after it began, as soon as it may.
+    /// Follow-up faults with their delays from the start of this one. Each is injected as soon as it is
+    /// allowed.
     pub later: Vec<(Nanos, Candidate)>,
 }
 
-/// What candidates are drawn from.
+/// Context for generating candidates.
 pub struct Draw<'a> {
-    /// What is played.
     pub player: &'a ScenarioRunner,
-    /// The world as it is.
     pub world: &'a World,
-    /// What was drawn in advance.
     pub plan: &'a Plan,
-    /// The moment.
     pub slot: &'a Slot,
-    /// What is left of chaos: nothing lasts longer.
+    /// Remaining time of the chaos step, which limits the duration of a fault.
     pub left: Nanos,
 }
 
-/// From an instant to longer than every time-out that the cluster has by default.
+/// Draws a fault duration, from a few milliseconds to longer than the cluster's default timeouts.
 fn span(chance: &mut Chance) -> Nanos {
     let ms = |low, high| Between { low: Nanos::from_millis(low), high: Nanos::from_millis(high) };
     let range = match chance.below(4) {
@@ -85,7 +80,7 @@ fn duration(nanos: Nanos) -> String {
 }
 
 impl Draw<'_> {
-    /// The candidates of this moment, the first to be tried first.
+    /// Returns the candidates for this slot, in the order in which to try them.
     pub fn candidates(&self) -> Vec<Candidate> {
         let mut chance = self.plan.chance(self.slot);
         let lasts = Nanos(span(&mut chance).0.min(self.left.0));
@@ -119,29 +114,26 @@ impl Draw<'_> {
         }
     }
 
-    /// The names of all nodes.
     pub fn nodes(&self) -> Vec<String> {
         self.player.scenario.cluster.nodes.iter().map(|n| n.name.clone()).collect()
     }
 
-    /// The processes of all clients that were started.
+    /// Returns the processes of all started clients, except admin clients.
     fn clients(&self) -> Vec<String> {
         let clients = self.player.scenario.clients.iter();
         let works = clients.filter(|c| !matches!(c.kind, ClientKind::Admin { .. }));
         works.flat_map(|c| c.processes()).filter(|name| self.world.proc(name).is_some()).collect()
     }
 
-    /// Whether a process runs.
     pub fn runs(&self, name: &str) -> bool {
         self.world.proc(name).is_some_and(|p| self.world.state(p) == ProcState::Running)
     }
 
-    /// The id of a node.
     pub fn id(&self, name: &str) -> Option<i32> {
         self.player.scenario.cluster.nodes.iter().find(|n| n.name == *name).map(|n| n.id)
     }
 
-    /// Something that ends a process, or stops it for a while.
+    /// Returns a candidate for each running target. `step` terminates or suspends the process.
     fn processes(&self, targets: Vec<String>, lasts: Nanos, step: impl Fn(&str) -> Value) -> Vec<Candidate> {
         let targets = self.plan.order(self.slot, &targets).into_iter().filter(|name| self.runs(name));
         let candidate = |name: String| Candidate {
@@ -155,19 +147,20 @@ impl Draw<'_> {
         targets.map(candidate).collect()
     }
 
-    /// Nodes whose disks never lied: with others a power loss takes what nobody promised to keep.
+    /// Returns the nodes whose disks never faked an fsync. On the others, a power loss destroys data that no
+    /// guarantee covers.
     fn truthful(&self) -> Vec<String> {
         let lied = |name: &String| self.world.host(name).is_some_and(|host| self.world.has_lied(host));
         self.nodes().into_iter().filter(|name| !lied(name)).collect()
     }
 
-    /// Brokers that have no part in the quorum.
+    /// Returns the brokers that are not controllers.
     fn mere_brokers(&self) -> Vec<String> {
         let nodes = self.player.scenario.cluster.nodes.iter();
         nodes.filter(|n| n.broker && !n.controller).map(|n| n.name.clone()).collect()
     }
 
-    /// A node that dies again soon after each start, perhaps while it still starts.
+    /// Crashes a node repeatedly soon after each start, possibly during startup.
     fn crash_loops(&self, chance: &mut Chance) -> Vec<Candidate> {
         let ms = |low, high| Between { low: Nanos::from_millis(low), high: Nanos::from_millis(high) };
         let (times, power) = (2 + chance.below(4), chance.below(2) == 0);
@@ -187,8 +180,8 @@ impl Draw<'_> {
         all
     }
 
-    /// An empty disk. Of a controller only where voters are known by their disks and come back by themselves: one that
-    /// forgets its vote and its log breaks what Raft rests on.
+    /// Wipes a node's disk. Controllers qualify only if voters are identified by directory id and rejoin
+    /// automatically, since a voter that forgets its vote and its log violates Raft's assumptions.
     fn wipes(&self, chance: &mut Chance, lasts: Nanos) -> Vec<Candidate> {
         let power = chance.below(2) == 0;
         let dynamic =
@@ -205,8 +198,9 @@ impl Draw<'_> {
         all
     }
 
-    /// A broker's disk as it was a while ago, or that of another, which is refused. As it was while the broker ran: one
-    /// that was shut down cleanly would pass for whole (a controller's would bring back its votes).
+    /// Restores an earlier snapshot of a broker's disk, or gives it another broker's disk, which it rejects.
+    /// The snapshot is taken while the broker runs, because one taken after a clean shutdown would pass for
+    /// complete. Controllers are excluded: a snapshot would bring back old votes.
     fn stale_disks(&self, chance: &mut Chance, lasts: Nanos) -> Vec<Candidate> {
         let others = chance.below(4) == 0;
         let age = chance.between(Between { low: Nanos::from_millis(100), high: Nanos::from_secs(15) });
@@ -234,7 +228,7 @@ impl Draw<'_> {
         all
     }
 
-    /// A hostile client that waits to be started.
+    /// Starts a hostile client that is not running.
     fn hostile(&self, lasts: Nanos) -> Vec<Candidate> {
         let clients = self.player.scenario.clients.iter();
         let hostile = clients.filter(|c| matches!(c.kind, ClientKind::Hostile { .. }));
@@ -260,7 +254,7 @@ impl Draw<'_> {
         self.plan.order(self.slot, &self.nodes()).into_iter().map(flip).collect()
     }
 
-    /// Syncs lie for a while, and then the power is lost.
+    /// Fakes fsyncs for a while, then cuts the power.
     fn lost_syncs(&self, lasts: Nanos) -> Vec<Candidate> {
         let lie = |name: &str| json!({ "disk": { "node": name, "fault": "lying_sync" } });
         let mut all = self.processes(self.nodes(), lasts, lie);
@@ -273,7 +267,8 @@ impl Draw<'_> {
         all
     }
 
-    /// Nodes, or clients. Whoever leads and sleeps must not wake before it is fenced and find that everybody lags.
+    /// Pauses a node or a client. A paused leader must not resume before it is fenced and then conclude that
+    /// all its followers lag.
     fn pauses(&self, lasts: Nanos) -> Vec<Candidate> {
         let mut targets = self.nodes();
         targets.extend(self.clients());
@@ -286,14 +281,15 @@ impl Draw<'_> {
         all
     }
 
-    /// Whom a set keeps from whom, as far as they are nodes.
+    /// Returns the pairs of nodes with one in `a` and one in `b`. Clients are ignored.
     fn apart(&self, a: &[String], b: &[String]) -> SortedSet<keep::Pair> {
         let ids = |names: &[String]| names.iter().filter_map(|n| self.id(n)).collect::<Vec<_>>();
         let (a, b) = (ids(a), ids(b));
         a.iter().flat_map(|x| b.iter().map(move |y| pair(*x, *y))).filter(|(x, y)| x != y).collect()
     }
 
-    /// Two sets of hosts for each shape that a cut can have, in the order in which they are tried.
+    /// Draws a shape for a network partition and returns its possible pairs of sides, in the order in which
+    /// to try them.
     fn sides(&self, chance: &mut Chance) -> Vec<(Vec<String>, Vec<String>)> {
         let shape = chance.below(6);
         let half = chance.below(u64::MAX);
@@ -306,9 +302,9 @@ impl Draw<'_> {
         };
         let mut sides = Vec::new();
         match shape {
-            // One from all other nodes; its clients still reach it.
+            // One node from all other nodes; clients can still reach it.
             0 | 1 => sides.extend(nodes.iter().map(|n| (vec![n.clone()], others(n)))),
-            // Two from each other.
+            // Two nodes from each other.
             2 => {
                 for (at, a) in nodes.iter().enumerate() {
                     sides.extend(nodes[at + 1..].iter().map(|b| (vec![a.clone()], vec![b.clone()])));
@@ -326,7 +322,7 @@ impl Draw<'_> {
                 let from = if half.is_multiple_of(2) { &brokers[..brokers.len().min(1)] } else { &brokers };
                 sides.extend(clients.iter().map(|c| (vec![c.clone()], from.to_vec())));
             }
-            // Any set from the rest.
+            // An arbitrary set of nodes from the rest.
             _ => {
                 let in_half = |at: usize| half >> (at % 64) & 1 == 1;
                 let part = |yes: bool| {
@@ -341,7 +337,7 @@ impl Draw<'_> {
         sides
     }
 
-    /// Cuts and jams, names that cannot be resolved, connections that break.
+    /// Network partitions, jammed links, DNS failures and connection resets.
     fn cuts(&self, chance: &mut Chance, lasts: Nanos) -> Vec<Candidate> {
         let direction = pick(chance, &["both", "both", "forth", "back"]);
         let (how, reset) = (chance.below(8), chance.below(4) == 0);
@@ -376,8 +372,8 @@ impl Draw<'_> {
         sides.into_iter().map(candidate).collect()
     }
 
-    /// Slow, lossy, narrow links. What is mild does nobody harm; what is not counts as a cut that lasts a bit longer,
-    /// since what is on its way still has to arrive.
+    /// Slow, lossy or bandwidth-limited links. A mild fault has no impact. A severe one counts as a partition
+    /// that lasts slightly longer, since frames in flight still have to arrive.
     fn links(&self, chance: &mut Chance, lasts: Nanos) -> Vec<Candidate> {
         let mild = chance.below(2) == 0;
         let (low, high) = if mild { (1, 100) } else { (50, 1_500) };
@@ -422,8 +418,9 @@ impl Draw<'_> {
         self.sides(chance).into_iter().map(candidate).collect()
     }
 
-    /// A disk that is full, slow, or fails; all of it, one of several log directories, or the files of a partition. A node
-    /// whose only log directory fails stops itself; one that has lost a directory gets it back with a new process.
+    /// A full, slow or failing disk. The fault affects the whole disk, one of several log directories, or the
+    /// files of one partition. A node halts if its only log directory fails; a node that lost one of several
+    /// needs a restart to get it back.
     fn disks(&self, chance: &mut Chance, lasts: Nanos) -> Vec<Candidate> {
         let faults =
             ["full", "slow", "slow", "read_error", "write_error", "sync_error", "lying_sync", "offline"];
@@ -469,13 +466,13 @@ impl Draw<'_> {
         cluster.nodes.iter().find(|n| n.name == name).map(|n| cluster.log_dirs(n)).unwrap_or_default()
     }
 
-    /// One of a node's log directories, if it has several.
+    /// Picks one of a node's log directories, if it has several.
     fn one_dir(&self, name: &str, which: usize) -> Option<String> {
         let mut dirs = self.log_dirs(name);
         (dirs.len() > 1).then(|| dirs.swap_remove(which % dirs.len()))
     }
 
-    /// One of the clients' partitions that lie on a node.
+    /// Picks one of the client partitions that are stored on a node.
     fn one_partition(&self, name: &str, which: usize) -> Option<String> {
         let (disk, dirs) = (self.world.disk(self.world.host(name)?), self.log_dirs(name));
         let topics = self.player.scenario.topics.iter();

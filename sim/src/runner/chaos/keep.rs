@@ -1,20 +1,24 @@
-//! What chaos never breaks, judged before each fault against the present state.
+//! The properties that chaos must preserve (`keep`), checked against the current state before each fault.
 //!
-//! A reader of `"keep": { "min_isr": true }` takes it to mean: what was acknowledged under `acks=all` and
-//! `min.insync.replicas` is never lost, and no partition ever stops for want of replicas. So a fault may come if,
-//! whatever follows from it and from those that last already, `min.insync.replicas` members of every ISR stay unharmed:
+//! Users expect `"keep": { "min_isr": true }` to mean that no record acknowledged under `acks=all` and
+//! `min.insync.replicas` is lost, and that no partition becomes unavailable for lack of replicas. A fault is
+//! therefore allowed only if `min.insync.replicas` members of every ISR stay unharmed, whatever follows from
+//! it and from the faults that are already active:
 //!
-//! - A member is *good* if it is in the ISR as committed and as its leader sees it, is not about to be removed by a
-//!   reassignment, has everything below the high watermark, runs, is unfenced, and reaches every controller. Whoever was
-//!   killed, stopped, paused or without power becomes good again only by coming back into the ISR. This is also what
-//!   makes power losses harmless: as many members as are promised have all that was acknowledged, and never lost it.
-//! - A leader whose followers it does not hear takes them out of the ISR after `replica.lag.time.max.ms`. A cut or slow
-//!   link counts against every leader that there may be, present or future, if it would last so long.
-//! - A quorum is kept if a majority of the voters runs, is connected pair by pair, and has what is committed. A voter
-//!   that lost its power may have lost what it had not flushed, and is good again when it has caught up.
+//! - A member is *good* if it is in both the committed ISR and the leader's, is not about to be removed by a
+//!   reassignment, has all records below the high watermark, is running and unfenced, and can reach every
+//!   controller. A broker that was killed, stopped, paused or powered off becomes good again only by
+//!   rejoining the ISR. This also makes power losses harmless: the guaranteed number of members have all
+//!   acknowledged records and never lost them.
+//! - A leader removes followers that stop fetching from the ISR after `replica.lag.time.max.ms`. A cut or
+//!   slow link that would last that long counts against every possible leader, current or future.
+//! - The quorum is preserved if a majority of the voters is running, pairwise connected, and has all
+//!   committed records. A voter that lost power may have lost unflushed data, and is good again once it has
+//!   caught up.
 //!
-//! What was broken before chaos came is not its doing: a fault is refused only if it makes something worse. A disk is
-//! never taken from who may be the last to have something: where an ISR is too small already, those who left it last.
+//! Chaos is not responsible for what was already broken: a fault is rejected only if it makes something
+//! worse. Chaos never destroys a disk that may hold the last copy of a record. If an ISR is already too
+//! small, that includes the replicas that left it last.
 
 use broker_core::metadata::MetadataImage;
 use broker_core::node::{Node, NodeState};
@@ -30,61 +34,59 @@ use crate::world::{ProcState, World};
 /// Two nodes, the lower id first.
 pub type Pair = (i32, i32);
 
-/// Two ids as a pair.
 pub fn pair(a: i32, b: i32) -> Pair {
     (a.min(b), a.max(b))
 }
 
-/// What a fault does to whom, as far as what is kept depends on it.
+/// The effects of a fault that matter for `keep`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Harm {
-    /// These do not run.
+    /// Nodes that are down.
     pub down: SortedSet<i32>,
-    /// These do not hear each other, or only slowly.
+    /// Pairs of nodes that cannot communicate, or only slowly.
     pub apart: SortedSet<Pair>,
-    /// How long, in nanoseconds.
+    /// In nanoseconds.
     pub lasts: u64,
 }
 
-/// A partition as far as what is kept depends on it.
+/// The state of a partition that matters for `keep`.
 #[derive(Clone, Debug, Default)]
 pub struct Replicas {
-    /// `purchases-0`
+    /// For example `purchases-0`.
     pub name: String,
-    /// The present leader, -1 for none.
+    /// Current leader, or -1 if there is none.
     pub leader: i32,
-    /// In sync, unharmed so far, and there to stay.
+    /// ISR members that are unharmed so far and are not about to be removed.
     pub members: SortedSet<i32>,
-    /// What is committed may be on their disks alone: the ISR and the ELR, or all replicas if none of those is known
-    /// to have its data.
+    /// Replicas that may hold the only copies of committed records: the ISR and the ELR, or all replicas if
+    /// none of those is known to have its data.
     pub holders: SortedSet<i32>,
-    /// How long each follower has been behind, as the leader sees it, in nanoseconds.
+    /// Time since each follower was last caught up according to the leader, in nanoseconds.
     pub behind: SortedMap<i32, u64>,
-    /// `min.insync.replicas`, but not more than there are replicas.
+    /// `min.insync.replicas`, capped at the number of replicas.
     pub min: usize,
 }
 
-/// The cluster as far as what is kept depends on it.
+/// The state of the cluster that matters for `keep`.
 #[derive(Clone, Debug, Default)]
 pub struct Scene {
-    /// By id, whether it runs and is unfenced.
+    /// For each broker id, true if the broker is running and unfenced.
     pub brokers: SortedMap<i32, bool>,
-    /// By id, whether it runs and has what is committed.
+    /// For each voter id, true if the voter is running and has all committed records.
     pub voters: SortedMap<i32, bool>,
-    /// So many more may leave: commands that remove voters are under way.
+    /// Number of voters that commands in progress may still remove.
     pub leaving: usize,
-    /// All partitions.
     pub partitions: Vec<Replicas>,
-    /// Who is apart already, and for how much longer, in nanoseconds.
+    /// Pairs that are already separated, with the remaining time in nanoseconds.
     pub apart: SortedMap<Pair, u64>,
-    /// Half of `replica.lag.time.max.ms`: what lasts longer may end a follower's place in the ISR. In nanoseconds.
+    /// Half of `replica.lag.time.max.ms`, in nanoseconds. A longer fault may remove a follower from the ISR.
     pub patience: u64,
-    /// After this a broker that no controller hears is fenced for certain, in nanoseconds.
+    /// Time after which a broker that reaches no controller is certain to be fenced, in nanoseconds.
     pub fenced_after: u64,
 }
 
 impl Scene {
-    /// What a fault would break of what is kept; `None` if it may come.
+    /// Describes the property that a fault would break, or returns `None` if the fault is allowed.
     pub fn broken_by(&self, keep: &Keep, harm: &Harm) -> Option<String> {
         let mut after = self.clone();
         for id in &harm.down {
@@ -111,8 +113,9 @@ impl Scene {
         broken.map(|p| format!("{}: {} of {} replicas would stay in sync", p.name, after.good(p), p.min))
     }
 
-    /// Whether enough others hold what these nodes have on their disks: of every partition in whose ISR or ELR they are
-    /// `min.insync.replicas` good members, and a majority of the voters. Who hears whom does not matter for that.
+    /// Returns true if the data on these nodes' disks has enough copies elsewhere: on `min.insync.replicas`
+    /// good members of each partition that has them in its ISR or ELR, and on a majority of the voters.
+    /// Connectivity is irrelevant here.
     pub fn covers(&self, lose: &SortedSet<i32>) -> bool {
         let runs = |id: &i32| self.brokers.get(id).copied().unwrap_or(false);
         let held = |partition: &Replicas| {
@@ -124,16 +127,16 @@ impl Scene {
         self.partitions.iter().all(held) && (!votes || well >= self.majority())
     }
 
-    /// So many good voters are a majority now, and still are one without those who may leave.
+    /// Returns the number of good voters that form a majority both now and after the pending removals.
     fn majority(&self) -> usize {
         let leaving = self.leaving.min(self.voters.len());
         (self.voters.len() - leaving) / 2 + 1 + leaving
     }
 
-    /// The largest number of good voters that hear each other pair by pair.
+    /// Returns the size of the largest set of good voters that are pairwise connected.
     fn connected_voters(&self) -> usize {
         let well: Vec<i32> = self.voters.iter().filter(|(_, well)| **well).map(|(id, _)| *id).collect();
-        // Few enough for all subsets; of more, those that hear everybody.
+        // Up to 12 voters, try all subsets. Beyond that, count the voters that reach all others.
         if well.len() > 12 {
             let hears_all = |a: &&i32| well.iter().all(|b| !self.apart.contains_key(&pair(**a, *b)));
             return well.iter().filter(hears_all).count();
@@ -145,24 +148,24 @@ impl Scene {
         (0..1u32 << well.len()).filter(connected).map(|set| set.count_ones() as usize).max().unwrap_or(0)
     }
 
-    /// How many members of an ISR stay in it whatever follows.
+    /// Returns the number of ISR members that stay in the ISR in the worst case.
     fn good(&self, partition: &Replicas) -> usize {
         let reaches = |id: &i32| self.voters.keys().all(|v| !self.apart.contains_key(&pair(*v, *id)));
         let runs = |id: &i32| self.brokers.get(id).copied().unwrap_or(false);
         let good: SortedSet<i32> =
             partition.members.iter().copied().filter(|m| runs(m) && reaches(m)).collect();
-        // Everybody who may lead now or next, and whom it would take for lagging.
+        // Consider every current or future leader, and the followers that it would regard as lagging.
         let leaders = partition.members.iter().filter(|l| runs(l) && self.may_shrink(**l));
         leaders.map(|l| good.len() - self.lost_by(partition, *l, &good)).min().unwrap_or(good.len())
     }
 
-    /// Whether somebody who leads could have the ISR changed: it reaches a controller, or will before it is fenced.
+    /// Returns true if `leader` could change the ISR: it reaches a controller, or will before it is fenced.
     fn may_shrink(&self, leader: i32) -> bool {
         let lasts = |v: &i32| self.apart.get(&pair(*v, leader)).copied().unwrap_or(0);
         self.voters.keys().any(|v| lasts(v) < self.fenced_after)
     }
 
-    /// How many good members a leader would take out of the ISR.
+    /// Returns the number of good members that `leader` would remove from the ISR.
     fn lost_by(&self, partition: &Replicas, leader: i32, good: &SortedSet<i32>) -> usize {
         let lost = |member: &&i32| {
             let Some(lasts) = self.apart.get(&pair(leader, **member)) else { return false };
@@ -174,39 +177,39 @@ impl Scene {
     }
 }
 
-// --- looking
+// --- inspecting the cluster
 
-/// A setting of all nodes in milliseconds, as nanoseconds.
+/// Reads a cluster-wide setting in milliseconds and converts it to nanoseconds.
 fn millis(player: &ScenarioRunner, name: &str, default: u64) -> u64 {
     let set = player.scenario.cluster.config.get(name);
     set.and_then(|text| text.parse().ok()).unwrap_or(default) * 1_000_000
 }
 
-/// Half of the time after which a leader takes a follower out of the ISR, in nanoseconds.
+/// Returns half of `replica.lag.time.max.ms`, in nanoseconds.
 pub fn patience(player: &ScenarioRunner) -> u64 {
     millis(player, "replica.lag.time.max.ms", 30_000) / 2
 }
 
-/// When a broker that no controller hears is fenced for certain, in nanoseconds.
+/// Returns the time after which a broker that reaches no controller is certain to be fenced, in nanoseconds.
 pub fn fenced_after(player: &ScenarioRunner) -> u64 {
     millis(player, "broker.session.timeout.ms", 9_000) / 2 * 3
 }
 
-/// The newest image that a running node has.
+/// Returns the newest metadata image of any running node.
 pub fn newest_image<'a>(player: &ScenarioRunner, world: &'a World) -> Option<&'a MetadataImage> {
     let nodes = player.scenario.cluster.nodes.iter();
     let images = nodes.filter_map(|n| Some(world.node(world.proc(&n.name)?)?.image()));
     images.max_by_key(|image| image.offset)
 }
 
-/// The view of the quorum of who has come furthest: voters come and go, and it knows best who they are.
+/// Returns the most advanced Raft state of any node. The voter set can change, and this node has the latest.
 pub fn furthest_raft<'a>(player: &ScenarioRunner, world: &'a World) -> Option<&'a Raft> {
     let nodes = player.scenario.cluster.nodes.iter();
     let rafts = nodes.filter_map(|n| Some(world.node(world.proc(&n.name)?)?.raft()));
     rafts.max_by_key(|raft| (raft.epoch(), raft.log_end_offset()))
 }
 
-/// `min.insync.replicas` of a topic, but not more than it has replicas.
+/// Returns a topic's `min.insync.replicas`, capped at its number of replicas.
 pub fn min_isr(
     player: &ScenarioRunner,
     image: Option<&MetadataImage>,
@@ -219,17 +222,17 @@ pub fn min_isr(
     of_topic.or_else(of_nodes).unwrap_or(1).min(replicas)
 }
 
-/// What the leaders and the others know of a partition.
+/// A partition's state, merged from the views of its replicas.
 #[derive(Default)]
 struct Known {
-    /// Epoch of the highest leader, its high watermark, its ISR.
+    /// Epoch, high watermark and ISR of the leader with the highest epoch.
     led: Option<(i32, i64, SortedSet<i32>)>,
     behind: SortedMap<i32, u64>,
     ends: SortedMap<i32, i64>,
 }
 
 impl Known {
-    /// Adds what one node sees of it.
+    /// Merges in one node's view of the partition.
     fn learn(&mut self, node: i32, view: &ReplicaView<'_>, now: Instant) {
         let Some(log) = view.log else { return };
         self.ends.insert(node, log.log_end_offset());
@@ -242,7 +245,8 @@ impl Known {
     }
 }
 
-/// The cluster as it is. `apart` are the pairs that chaos itself keeps apart, and for how much longer.
+/// Captures the cluster's current state. `separated` holds the pairs that chaos has separated, with the
+/// remaining time.
 pub fn look(player: &ScenarioRunner, world: &World, apart: &SortedMap<Pair, u64>) -> Scene {
     let nodes = &player.scenario.cluster.nodes;
     let image = newest_image(player, world);
@@ -258,7 +262,7 @@ pub fn look(player: &ScenarioRunner, world: &World, apart: &SortedMap<Pair, u64>
     let committed = rafts().filter_map(|raft| raft.high_watermark()).max();
     let furthest = furthest_raft(player, world);
     for def in nodes {
-        let proc = world.proc(&def.name).expect("a node of this scenario");
+        let proc = world.proc(&def.name).expect("every node of the scenario has a process");
         let runs = world.state(proc) == ProcState::Running;
         let node = world.node(proc).filter(|_| runs);
         if def.broker {
@@ -267,7 +271,7 @@ pub fn look(player: &ScenarioRunner, world: &World, apart: &SortedMap<Pair, u64>
             scene.brokers.insert(def.id, well);
         }
         if furthest.map_or(def.voter, |raft| raft.voters().node(def.id).is_some()) {
-            // On another disk it is another one, and has no vote.
+            // With a different directory id, the node is a different replica and has no vote.
             let votes = |n: &Node| {
                 let key = ReplicaKey::new(def.id, n.raft().directory_id());
                 furthest.is_none_or(|raft| raft.voters().is_voter(key))
@@ -298,7 +302,8 @@ pub fn look(player: &ScenarioRunner, world: &World, apart: &SortedMap<Pair, u64>
         // The controller learns that a broker has lost data only when the broker registers again.
         let is_doubtful = |id: &i32| player.damaged.contains(id) && scene.brokers.get(id) != Some(&true);
         if holders.iter().all(is_doubtful) {
-            // No eligible replica is known to have what is committed, so any replica may have the last copy.
+            // No eligible replica is known to have the committed records, so any replica may have the last
+            // copy.
             holders.extend(state.replicas.iter().copied());
         }
         scene.partitions.push(Replicas {
@@ -313,12 +318,12 @@ pub fn look(player: &ScenarioRunner, world: &World, apart: &SortedMap<Pair, u64>
     scene
 }
 
-/// Whether enough others hold now what these nodes have on their disks.
+/// Returns true if the data on these nodes' disks currently has enough copies elsewhere.
 pub fn covers(player: &ScenarioRunner, world: &World, lose: &SortedSet<i32>) -> bool {
     look(player, world, &SortedMap::new()).covers(lose)
 }
 
-/// Cuts that somebody else made last for good, as far as chaos knows.
+/// Adds the cuts that chaos did not make, and treats them as permanent.
 fn cut_already(player: &ScenarioRunner, world: &World, scene: &mut Scene) {
     let nodes = &player.scenario.cluster.nodes;
     for (at, a) in nodes.iter().enumerate() {
@@ -410,7 +415,8 @@ mod tests {
         }
     }
 
-    /// Slow links had every broker fenced before chaos came: one that is down already has all that was acknowledged.
+    /// Slow links got every broker fenced before chaos started, so a broker that is already down has all
+    /// acknowledged records.
     #[test]
     fn whoever_may_be_the_last_to_have_something_keeps_its_disk() {
         let mut stopped = healthy();

@@ -1,10 +1,10 @@
-//! The verb `chaos`: random faults from the seed, for a while.
+//! The `chaos` verb: injects seeded random faults for a given time.
 //!
-//! - [`plan`] says when which kind of fault is due, drawn before anything happens; [`draw`] what the fault is like and
-//!   whom it could befall; [`keep`] whether it may, in the present state. The first candidate that may come is played;
-//!   if none may, the moment passes.
-//! - Each fault lasts for a drawn time; then chaos ends it: it starts, resumes, heals what it broke. When its own time is
-//!   over, it ends all that is left.
+//! - [`plan`] draws in advance when each kind of fault is due, [`draw`] generates the fault's parameters and
+//!   possible targets, and [`keep`] decides whether it is allowed in the current state. The first allowed
+//!   candidate is injected; if there is none, the slot is skipped.
+//! - Each fault lasts for a random time, after which chaos undoes it by starting, resuming or healing. At the
+//!   end of the step, all remaining faults are undone.
 //! - What it does are steps as a file has them, played by the [`ScenarioRunner`] like any other, told in the timeline and kept in
 //!   the [`schedule`]: a scenario with these steps in place of `chaos` is the same run.
 
@@ -27,10 +27,10 @@ use keep::{Harm, Scene};
 use plan::{Plan, Slot};
 pub use schedule::{ScheduleError, Scheduled, fixed, settled};
 
-/// How long a broker that is restarted in its turn stays away, and how often it is asked whether it may go.
+/// Downtime of each broker in a rolling restart, and the interval at which a postponed fault is retried.
 const TURN: Nanos = Nanos::from_secs(1);
 
-/// What a fault occupies.
+/// Names of the resources that a fault can occupy.
 mod keys {
     pub const ROLLING: &str = "rolling";
     pub const VOTERS: &str = "voters";
@@ -54,7 +54,6 @@ mod keys {
     }
 }
 
-/// A fault that lasts.
 #[derive(Clone, Debug)]
 struct Active {
     until: SimTime,
@@ -63,34 +62,33 @@ struct Active {
     keys: Vec<String>,
 }
 
-/// One chaos while it goes on.
+/// State of a running `chaos` step.
 struct Show<'a> {
     chaos: &'a Chaos,
-    /// Its step.
     step: &'a Step,
     began: SimTime,
     until: SimTime,
     plan: Plan,
     next: usize,
     active: Vec<Active>,
-    /// What follows on a fault, and when it is tried.
+    /// Follow-up faults, each with the time of its next attempt.
     later: Vec<(SimTime, Candidate)>,
-    /// Brokers that are to be restarted, one after the other, and when the next is asked.
+    /// Brokers that the rolling restart has yet to restart; `next_restart` is the time of the next attempt.
     rolling: Vec<String>,
     turn: SimTime,
-    /// Nodes that ran when it began.
+    /// Nodes that were running when the step started.
     ran: Vec<String>,
     watch: Watch,
-    /// Names under which disks were kept.
+    /// Names of the disk snapshots taken so far.
     snapshots: SortedSet<String>,
 }
 
-/// Whether a step may take from a disk what was written.
+/// Returns true if a step may destroy data on a disk.
 fn loses(step: &Value) -> bool {
     ["power_off", "wipe", "restore"].into_iter().any(|verb| step.get(verb).is_some())
 }
 
-/// Plays a `chaos` step.
+/// Executes a `chaos` step.
 pub async fn play(
     player: &mut ScenarioRunner,
     stage: &mut Stage,
@@ -152,16 +150,16 @@ impl Show<'_> {
         }
     }
 
-    /// When something is due next.
+    /// Returns the time of the next due action.
     fn next_at(&self) -> SimTime {
         let slot = self.plan.slots.get(self.next).map(|slot| self.began + slot.at);
         let turn = (!self.rolling.is_empty()).then_some(self.turn);
         let ends = self.active.iter().map(|fault| fault.until);
         let later = self.later.iter().map(|(when, _)| *when);
-        ends.chain(slot).chain(later).chain(turn).chain([self.until]).min().expect("there is an end")
+        ends.chain(slot).chain(later).chain(turn).chain([self.until]).min().expect("the chain includes the end of the chaos step")
     }
 
-    /// Lets time pass, and looks whether what is kept is.
+    /// Advances time to `at` while monitoring the kept properties.
     fn pass(
         &mut self,
         player: &mut ScenarioRunner,
@@ -180,7 +178,7 @@ impl Show<'_> {
         Ok(())
     }
 
-    /// The cluster as it is, with what is on its way to be so.
+    /// Returns the cluster's state, including the effects that active faults have yet to cause.
     fn scene(&self, player: &ScenarioRunner, world: &World) -> Scene {
         let mut apart: SortedMap<keep::Pair, u64> = SortedMap::new();
         for fault in &self.active {
@@ -201,7 +199,7 @@ impl Show<'_> {
         !self.active.iter().any(|fault| fault.keys.iter().any(|key| keys.contains(key)))
     }
 
-    /// A fault is due: the first candidate that may come does.
+    /// Injects the first allowed candidate for `slot`, if there is one.
     async fn strike(
         &mut self,
         player: &mut ScenarioRunner,
@@ -228,9 +226,9 @@ impl Show<'_> {
         }
     }
 
-    /// Whether nothing stands in the way of a fault, and nothing that is kept would break.
+    /// Returns true if a fault conflicts with no active fault and breaks no kept property.
     fn may_come(&self, candidate: &Candidate, world: &World, scene: &Scene) -> bool {
-        // A disk that has lied loses with its power what nobody promised to keep.
+        // Powering off a disk that has faked an fsync destroys data that no guarantee covers.
         let lied = |step: &Value| {
             let host = step["power_off"].as_str().and_then(|name| world.host(name));
             host.is_some_and(|host| world.has_lied(host))
@@ -243,12 +241,12 @@ impl Show<'_> {
             && held
     }
 
-    /// Whether what was acknowledged by enough replicas is never lost.
+    /// Returns true if records acknowledged by enough replicas must never be lost.
     fn keeps_data(&self) -> bool {
         self.chaos.keep.min_isr && self.chaos.keep.quorum
     }
 
-    /// What follows on a fault is tried once a second until it may come, or chaos is over.
+    /// Injects a follow-up fault. It is retried every second until it is allowed or the chaos step ends.
     async fn follow(
         &mut self,
         player: &mut ScenarioRunner,
@@ -291,12 +289,12 @@ impl Show<'_> {
         Ok(())
     }
 
-    /// The next broker of a rolling restart, once it may go.
+    /// Restarts the next broker of a rolling restart, if that is allowed now.
     async fn roll(&mut self, player: &mut ScenarioRunner, stage: &mut Stage) -> Result<(), RunFailure> {
         let now = stage.world().now();
         self.turn = now + TURN;
         let name = self.rolling[0].clone();
-        let def = player.scenario.cluster.nodes.iter().find(|n| n.name == name).expect("a broker");
+        let def = player.scenario.cluster.nodes.iter().find(|n| n.name == name).expect("a rolling restart lists only brokers of the scenario");
         let harm = Harm { down: SortedSet::from([def.id]), lasts: TURN.0, ..Harm::default() };
         let keys = vec![keys::process(&name), keys::ROLLING.to_owned()];
         let runs = stage.world().proc(&name).is_some_and(|p| stage.world().state(p) == ProcState::Running);
@@ -323,7 +321,7 @@ impl Show<'_> {
         stage: &mut Stage,
         mut json: Value,
     ) -> Result<(), RunFailure> {
-        // As a fixed step it is no excuse either.
+        // Mark the step, so that it grants no exemption when it is replayed as a fixed step either.
         if loses(&json) && self.keeps_data() {
             json["covered"] = json!(true);
         }
@@ -337,7 +335,7 @@ impl Show<'_> {
         player.execute(stage, &step, &mut StepReport::default()).await
     }
 
-    /// A fault is over.
+    /// Undoes a fault.
     async fn end(
         &mut self,
         player: &mut ScenarioRunner,
@@ -359,7 +357,8 @@ impl Show<'_> {
         Ok(())
     }
 
-    /// A process runs again. One that was asked to stop and has not yet is killed, as those do who run it.
+    /// Brings a process back. One that is still shutting down is killed first, as a process supervisor would
+    /// do.
     async fn recover(
         &mut self,
         player: &mut ScenarioRunner,
@@ -383,7 +382,7 @@ impl Show<'_> {
         for fault in std::mem::take(&mut self.active) {
             self.end(player, stage, fault).await?;
         }
-        // Who stopped itself for want of a disk or a quorum is started as well.
+        // Also restart nodes that halted themselves after losing a disk or the quorum.
         for name in std::mem::take(&mut self.ran) {
             self.recover(player, stage, &name).await?;
         }
@@ -392,11 +391,11 @@ impl Show<'_> {
     }
 }
 
-/// Looks whether `min.insync.replicas` is kept, whenever a partition changes.
+/// Checks on every partition change that the ISR still has `min.insync.replicas` members.
 struct Watch {
     on: bool,
     seen: u64,
-    /// Partitions that had enough in sync.
+    /// Partitions that had enough replicas in sync at the last check.
     whole: SortedSet<(String, i32)>,
     broken: Vec<String>,
     told: usize,
@@ -424,14 +423,14 @@ impl Watch {
             } else if self.whole.remove(at) {
                 let seconds = player.observer.seconds(world.now());
                 self.broken.push(format!(
-                    "min_isr was to be kept, and at {seconds:.3} s the ISR of {}-{} was {:?}, {min} needed",
+                    "chaos should have kept min_isr, but at {seconds:.3} s the ISR of {}-{} was {:?}, {min} needed",
                     at.0, at.1, state.isr
                 ));
             }
         }
     }
 
-    /// What was found since the last call.
+    /// Returns the violations found since the last call.
     fn news(&mut self) -> Vec<String> {
         let news = self.broken[self.told..].to_vec();
         self.told = self.broken.len();
@@ -439,7 +438,7 @@ impl Watch {
     }
 }
 
-/// Whether a scenario has chaos in one of its steps.
+/// Returns true if any step, including nested ones, is `chaos`.
 pub fn any(steps: &[Step]) -> bool {
     steps.iter().any(|step| match &step.verb {
         Verb::Chaos(_) => true,

@@ -1,14 +1,13 @@
-//! When chaos strikes, and with which kind of fault: drawn before it begins.
+//! The times and kinds of the faults of a chaos step, drawn before it starts.
 //!
-//! - Moments come from a stream of their own. At each moment the kinds stand for election: each draws from its own
-//!   stream, and the one with the lowest draw for its weight wins, which gives every kind its share. A kind that is
-//!   taken out leaves all draws of the others as they were: they keep the moments that they had, and share those that
-//!   become free.
-//! - What a fault is like comes from a stream of that kind and moment ([`Plan::chance`]), whom it befalls from one of
-//!   that kind, moment and target ([`Plan::order`]): what was drawn before, and for whom, moves nothing.
-//! - In a swarm each seed leaves some kinds out, gives the others other weights, and has its own rate: runs in which
-//!   little goes wrong, and always the same, find what those do not in which everything does (Groce et al., "Swarm
-//!   Testing", ISSTA 2012).
+//! - The slot times come from their own random stream. For each slot, every kind draws from its own stream,
+//!   and the lowest draw relative to its weight wins, which gives each kind its weighted share. Removing a
+//!   kind does not change the draws of the others: they keep their slots and share those that become free.
+//! - A fault's parameters come from a stream per kind and slot (`Plan::rng`), and its target from a stream
+//!   per kind, slot and target ([`Plan::order`]). No draw depends on earlier ones.
+//! - In a swarm, each seed omits some kinds, reweights the others, and has its own fault rate. Runs with a
+//!   few kinds of faults find bugs that runs with all of them miss (Groce et al., "Swarm Testing", ISSTA
+//!   2012).
 
 use wire::drive::Nanos;
 
@@ -16,36 +15,35 @@ use super::super::build::between;
 use crate::scenario::{Chaos, ChaosKind};
 use crate::world::chance::{Chance, derive};
 
-/// A moment at which a fault is due.
+/// A point in time at which a fault is due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Slot {
-    /// Counted from 0, those that the swarm passes over included.
+    /// Zero-based index, which also counts the slots that the swarm skips.
     pub number: u32,
-    /// Since chaos began.
+    /// Time since the start of the chaos step.
     pub at: Nanos,
-    /// What is due.
     pub kind: ChaosKind,
 }
 
-/// All that is drawn in advance.
+/// The part of a chaos step that is drawn in advance.
 #[derive(Clone, Debug)]
 pub struct Plan {
     seed: u64,
-    /// Which chaos of the run it is.
+    /// Index of this chaos step among those of the run.
     ordinal: u32,
-    /// In order of time.
+    /// Sorted by time.
     pub slots: Vec<Slot>,
 }
 
 impl Plan {
-    /// Draws the plan of the `ordinal`-th chaos of a run.
+    /// Draws the plan for the `ordinal`-th chaos step of a run.
     pub fn new(seed: u64, ordinal: u32, chaos: &Chaos) -> Plan {
         let mut plan = Plan { seed, ordinal, slots: Vec::new() };
         let mut kinds: Vec<(ChaosKind, u64, Chance)> = Vec::new();
         for (kind, weight) in plan.weights(chaos) {
             kinds.push((kind, weight, plan.stream(&format!("{}/which", kind.word()))));
         }
-        // One moment in so many is used.
+        // On average, one slot in `sparsity` is used.
         let rare = if chaos.swarm { 1 + plan.stream("swarm/rate").below(3) } else { 1 };
         let (mut times, mut used) = (plan.stream("times"), plan.stream("swarm/used"));
         let mut at = Nanos::ZERO;
@@ -55,7 +53,7 @@ impl Plan {
                 break;
             }
             let kind = elected(&mut kinds);
-            // The first is always used: a chaos in which nothing happens shows nothing.
+            // Always use the first slot, since a chaos step without faults tests nothing.
             if used.below(rare) == 0 || number == 0 {
                 plan.slots.push(Slot { number, at, kind });
             }
@@ -63,7 +61,7 @@ impl Plan {
         plan
     }
 
-    /// The kinds with the weights of this seed.
+    /// Returns the fault kinds with their weights for this seed.
     fn weights(&self, chaos: &Chaos) -> Vec<(ChaosKind, u64)> {
         let given = chaos.faults.iter().map(|(kind, weight)| (*kind, u64::from(*weight)));
         if !chaos.swarm {
@@ -78,7 +76,7 @@ impl Plan {
         let within: Vec<_> = drawn.iter().filter(|(place, ..)| *place < (1 << 32) / 4 * 3).collect();
         match within.is_empty() {
             false => within.into_iter().map(|(_, kind, weight)| (*kind, *weight)).collect(),
-            // Somebody has to.
+            // Keep at least one kind.
             true => drawn.iter().min().map(|(_, kind, weight)| (*kind, *weight)).into_iter().collect(),
         }
     }
@@ -87,13 +85,13 @@ impl Plan {
         derive(self.seed, &format!("chaos/{}/{purpose}", self.ordinal))
     }
 
-    /// The stream from which one fault draws what it is like.
+    /// Returns the stream from which the fault of `slot` draws its parameters.
     pub fn chance(&self, slot: &Slot) -> Chance {
         self.stream(&format!("{}/{}", slot.kind.word(), slot.number))
     }
 
-    /// Targets in the order in which one fault tries them: a draw for each, so that a target more or less leaves the
-    /// order of the others as it was.
+    /// Returns the targets in the order in which the fault of `slot` tries them. Each has its own draw, so
+    /// adding or removing a target does not reorder the others.
     pub fn order<T: Ord + Clone + AsRef<str>>(&self, slot: &Slot, targets: &[T]) -> Vec<T> {
         let place = |target: &T| {
             let purpose = format!("{}/{}/{}", slot.kind.word(), slot.number, target.as_ref());
@@ -105,23 +103,24 @@ impl Plan {
     }
 }
 
-/// Who has the lowest draw for its weight. Each draws, whoever wins.
+/// Picks the kind with the lowest draw relative to its weight. Every kind draws, regardless of which one
+/// wins.
 fn elected(kinds: &mut [(ChaosKind, u64, Chance)]) -> ChaosKind {
     let scores = kinds.iter_mut().map(|(kind, weight, chance)| {
         let draw = u128::from(minus_log2(chance.below(u64::MAX)));
         ((draw << 32) / u128::from(*weight), *kind)
     });
-    scores.min().expect("chaos has a kind").1
+    scores.min().expect("a chaos step has at least one fault kind").1
 }
 
-/// −log₂ of `n` / 2⁶⁴ with 32 binary places: exponentially distributed if `n` is uniform. In whole numbers, so that it
-/// is the same everywhere.
+/// Returns −log₂(`n` / 2⁶⁴) with 32 fractional bits, which is exponentially distributed if `n` is uniform.
+/// Uses integer arithmetic to give the same result on every platform.
 fn minus_log2(n: u64) -> u64 {
     let n = n | 1;
     let zeros = u64::from(n.leading_zeros());
     let (mut x, mut places) = (u128::from(n << zeros), 0);
     for _ in 0..32 {
-        // x stands for x / 2⁶³, in 1..2; squaring it doubles its logarithm.
+        // x represents x / 2⁶³, in 1..2; squaring it doubles its logarithm.
         x = (x * x) >> 63;
         places <<= 1;
         if x >= 1 << 64 {
@@ -165,7 +164,7 @@ mod tests {
         assert!(plan.slots.windows(2).all(|w| (2..=10).contains(&((w[1].at.0 - w[0].at.0) / 1_000_000_000))));
     }
 
-    /// Taking one kind out leaves every moment that another had, with all that it draws.
+    /// Removing a kind leaves the slots of the other kinds, and their draws, unchanged.
     #[test]
     fn a_kind_less_leaves_the_others_as_they_were() {
         let all: Vec<(ChaosKind, u32)> = ChaosKind::ALL.into_iter().map(|kind| (kind, 2)).collect();

@@ -1,4 +1,5 @@
-//! What chaos did, as steps of a scenario file, and a scenario with these steps in its place.
+//! The steps that chaos executed, and the conversion of a scenario to one that has these steps in place of
+//! `chaos`.
 
 use reports::{RunReport, ScheduledStep};
 use serde_json::{Value, json};
@@ -17,26 +18,26 @@ pub enum ScheduleError {
     NoDuration(usize),
 }
 
-/// A step that chaos drew and played.
+/// A step that chaos generated and executed.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Scheduled {
-    /// The place of the `chaos` step in the file's list.
+    /// Index of the `chaos` step in the scenario's `steps`.
     pub chaos: usize,
-    /// Since chaos began.
+    /// Time since the start of the chaos step.
     pub at: Nanos,
-    /// The step as a scenario file has it.
+    /// The step in scenario JSON.
     pub step: Value,
 }
 
 impl Scheduled {
-    /// For a report.
     pub fn report(&self) -> ScheduledStep {
         ScheduledStep { chaos: self.chaos, at_seconds: self.at.0 as f64 / 1e9, step: self.step.clone() }
     }
 }
 
-/// The JSON of a scenario file with each `chaos` replaced by what it did in one run, at the same instants: a run with the
-/// same seed is the same run. A chaos inside a `repeat` cannot be replaced.
+/// Returns the scenario's JSON with each `chaos` step replaced by the steps that it executed in one run, at
+/// the same times. With the same seed, the result gives the same run. Fails for a `chaos` step inside a
+/// `repeat`.
 pub fn fixed(scenario: &Value, schedule: &[ScheduledStep]) -> Result<Value, ScheduleError> {
     let mut fixed = scenario.clone();
     let steps = scenario["steps"].as_array().ok_or(ScheduleError::NoSteps)?;
@@ -74,7 +75,7 @@ pub fn fixed(scenario: &Value, schedule: &[ScheduledStep]) -> Result<Value, Sche
     Ok(fixed)
 }
 
-/// The JSON of a scenario file with what its `swarm` drew in one run in place of the `swarm`.
+/// Returns the scenario's JSON with `swarm` replaced by the values that it drew in one run.
 pub fn settled(scenario: &Value, report: &RunReport) -> Value {
     let mut settled = scenario.clone();
     for (option, value) in &report.options {

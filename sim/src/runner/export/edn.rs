@@ -1,4 +1,4 @@
-//! The history as a file: its head for people, and a line of EDN for each entry.
+//! Writes the history as a file: a header for human readers, then one line of EDN per entry.
 
 use std::fmt::Write;
 
@@ -8,7 +8,8 @@ use super::{About, Does, Entry, Export, Mop, Process, Value};
 use crate::checkers::jepsen::{F, Kind};
 
 impl Export {
-    /// The history as a file; `origin` is where its time begins. What is open is closed.
+    /// Renders the history with times relative to `origin`. Operations that are still open are completed
+    /// first.
     pub fn into_edn(mut self, origin: u64) -> String {
         let now = self.entries.last().map_or(origin, |entry| entry.at);
         for own in self.clients.keys().copied().collect::<Vec<_>>() {
@@ -31,7 +32,7 @@ impl Export {
         text
     }
 
-    /// Closes what is open at the end.
+    /// Completes a client's operations that are still open at the end of the run.
     fn close(&mut self, at: u64, own: usize) {
         let open = match self.clients.get(&own).map(|known| &known.does) {
             Some(Does::Sends { open, .. }) => !open.is_empty(),
@@ -43,7 +44,7 @@ impl Export {
         }
     }
 
-    /// What stands at the head, so that a person can read the rest.
+    /// Returns the comment header that explains the keys, values and processes.
     fn head(&self, stride: u64) -> String {
         // A name with a line break would end the comment.
         let line = reports::plain::line;
@@ -86,7 +87,7 @@ impl Export {
             + u64::from(value.copy) * stride
     }
 
-    /// Which copy a record that was read is.
+    /// Determines which copy of a message a polled record is.
     fn read(&self, key: usize, offset: i64, message: MessageId) -> Value {
         let placed = self.placed.get(&(key, offset)).filter(|placed| placed.message == message);
         placed.copied().unwrap_or(Value { message, copy: 0 })
@@ -143,7 +144,7 @@ impl Export {
             Mop::Poll(_) if invokes => text.push_str("[:poll]"),
             Mop::Poll(parts) => {
                 text.push_str("[:poll {");
-                // A key of which nothing is told stays away: an empty list would make a checker forget the position.
+                // Omit keys without records: an empty list would make a checker forget the position.
                 for (i, (key, records)) in parts.iter().filter(|(_, records)| !records.is_empty()).enumerate()
                 {
                     let _ = write!(text, "{}{key} [", if i > 0 { ", " } else { "" });
@@ -159,7 +160,7 @@ impl Export {
     }
 }
 
-/// Numbers that rise, as words.
+/// Formats ascending process numbers as ranges.
 fn ranges(processes: &[Process]) -> String {
     let mut runs: Vec<(Process, Process)> = Vec::new();
     for &process in processes {

@@ -1,16 +1,17 @@
-//! The clients' history as Jepsen's Kafka checker reads it: what `run --edn` writes.
+//! Exports the clients' history for Jepsen's Kafka checker (`run --edn`).
 //!
-//! Operations are told in the order in which they happened, each with an invocation and a completion, and in the form that
-//! [`crate::checkers::jepsen`] describes. A producer has many messages on their way at once, and a process of a history
-//! does one thing at a time, so a producer is as many processes as it needs. A message's operation begins when its batch
-//! leaves for the first time: a message that was given up before has none. What becomes of it is what the producer was
-//! told: acknowledged is `:ok`, certainly not appended `:fail`, anything else `:info`. A program that copies in
-//! transactions is one process, each transaction one operation, with what was consumed in it as polls.
+//! Operations are recorded in the order in which they happened, each as an invocation and a completion, in
+//! the format that [`crate::checkers::jepsen`] describes. A producer has many messages in flight, but a
+//! Jepsen process performs one operation at a time, so a producer uses as many processes as it needs. A send
+//! is invoked when its batch is first sent; a message that fails before that has no operation. The completion
+//! reflects the result that the producer saw: `:ok` if acknowledged, `:fail` if definitely not appended,
+//! `:info` otherwise. A transactional copier is one process, and each transaction is one operation that
+//! includes the consumed records as polls.
 //!
-//! A process number retires with its client and after `:info`; the next one begins with an assignment. At the end a fresh
-//! process reads everything, and polls once more.
+//! A process number is retired when its client exits and after an `:info`; its successor starts with an
+//! assignment. At the end, a new process reads everything and then polls once more.
 //!
-//! Nothing is kept unless it is asked for.
+//! Nothing is recorded unless the export was requested.
 
 mod edn;
 mod transactions;
@@ -22,24 +23,24 @@ use client::{ClientEvent, Fate, MessageId, Polled};
 use crate::checkers::jepsen::{F, Kind};
 use crate::scenario::{Client, ClientKind, Scenario};
 
-/// A process of the history.
+/// A Jepsen process number.
 type Process = u32;
 
-/// A value: a message, and which of its copies. A program whose transaction is aborted copies its messages again.
+/// A message and the index of its copy. A copier whose transaction is aborted copies the same messages again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Value {
     message: MessageId,
     copy: u32,
 }
 
-/// A part of an operation.
+/// A micro-operation, as Jepsen calls one part of an operation.
 #[derive(Clone, Debug)]
 enum Mop {
     Send { key: usize, offset: Option<i64>, value: Value },
     Poll(Vec<(usize, Vec<(i64, MessageId)>)>),
 }
 
-/// What an operation is about.
+/// The `:value` of an operation.
 #[derive(Clone, Debug)]
 enum About {
     Nothing,
@@ -59,23 +60,23 @@ struct Entry {
     rebalanced: BTreeSet<usize>,
 }
 
-/// What a client of the scenario does.
+/// A client's role in the history, with the state of its operations.
 #[derive(Clone, Debug)]
 enum Does {
     Sends {
-        /// Its processes that have nothing to do.
+        /// Processes without an open operation.
         idle: BTreeSet<Process>,
-        /// By number: its message's process, key and value.
+        /// Process and key of each open send, by message number.
         open: BTreeMap<u64, (Process, usize)>,
-        /// Its index among the producers.
+        /// Index among the scenario's producers.
         producer: u32,
     },
     Polls {
-        /// The topics of its group; or the partitions that it takes itself.
+        /// Topics of a group subscription, or `None` if the partitions are assigned manually.
         subscribes: Option<Vec<String>>,
         takes: BTreeSet<usize>,
         process: Option<Process>,
-        /// Its last poll, and the place of its completion.
+        /// Number of the last poll, and the index of its completion entry.
         last: Option<(u64, usize)>,
     },
     Copies {
@@ -85,18 +86,18 @@ enum Does {
     },
 }
 
-/// A transaction that is open.
+/// An open transaction.
 #[derive(Clone, Debug, Default)]
 struct Transaction {
-    /// The place of its invocation.
+    /// Index of the invocation entry.
     entry: usize,
-    /// What was consumed, by poll.
+    /// Consumed records, by poll number.
     polls: Vec<(u64, Mop)>,
-    /// By the program's own number: which message it is.
+    /// Source message of each copy, by the copier's message number.
     made: BTreeMap<u64, MessageId>,
-    /// The number of the message that is told next.
+    /// Number that the copier will give to its next message.
     next: u64,
-    /// By the program's own number: where it was sent.
+    /// Send of each copy, by the copier's message number.
     sends: BTreeMap<u64, Mop>,
     rebalanced: BTreeSet<usize>,
 }
@@ -116,26 +117,27 @@ pub struct Export {
     /// Topic and partition of each key.
     keys: Vec<(String, i32)>,
     key_of: BTreeMap<(String, i32), usize>,
-    /// Topics that clients write, which the reader at the end reads; and those of them that programs copy to.
+    /// Topics that clients write to, which the final reader reads. `copied_to` is the subset that copiers
+    /// write to.
     written: BTreeSet<String>,
     copied_to: BTreeSet<String>,
     entries: Vec<Entry>,
     processes: Process,
-    /// By the place of a process among the observer's clients.
+    /// Keyed by the process's index among the observer's clients.
     clients: BTreeMap<usize, Known>,
     reader: Option<Process>,
-    /// The number of its last poll.
+    /// Number of the final reader's last poll.
     last_read: u64,
-    /// By key and message: how often it was sent in a transaction.
+    /// Number of times that each message was sent to each key in a transaction.
     copies: BTreeMap<(usize, MessageId), u32>,
-    /// Where copies lie.
+    /// The copy at each key and offset.
     placed: BTreeMap<(usize, i64), Value>,
-    /// Records that were polled and that no producer of the scenario wrote.
+    /// Number of polled records that no producer of the scenario wrote.
     foreign: u64,
 }
 
 impl Export {
-    /// Of a scenario that has not begun.
+    /// Creates an empty history for a scenario.
     pub fn new(scenario: &Scenario, seed: u64) -> Export {
         let variant = scenario.variant.as_ref().map_or(String::new(), |v| format!(", variant {v}"));
         let mut export = Export {
@@ -192,9 +194,9 @@ impl Export {
         of_topics.map(|(key, _)| key).collect()
     }
 
-    // --- clients come and go
+    // --- client lifecycle
 
-    /// A client's process will be started; `own` is its place among the observer's clients.
+    /// Registers a client process before it starts. `client_index` is its index among the observer's clients.
     pub fn client(&mut self, own: usize, name: &str, client: &Client) {
         let does = match &client.kind {
             ClientKind::Producer { .. } => {
@@ -215,7 +217,7 @@ impl Export {
         self.clients.insert(own, Known { name: name.to_owned(), does, processes });
     }
 
-    /// A client's process began.
+    /// Records the start of a client process.
     pub fn started(&mut self, at: u64, own: usize) {
         let Some(known) = self.clients.get(&own) else { return };
         let (f, keys) = match &known.does {
@@ -233,7 +235,7 @@ impl Export {
         self.at_once(at, new, f, About::Keys(keys), Kind::Ok);
     }
 
-    /// A client's process is gone: nobody will hear any more of what is open.
+    /// Records the exit of a client process. The outcome of its open operations stays unknown.
     pub fn gone(&mut self, at: u64, own: usize) {
         let Some(mut known) = self.clients.remove(&own) else { return };
         match &mut known.does {
@@ -275,11 +277,10 @@ impl Export {
         process
     }
 
-    // --- what they tell
+    // --- client events
 
-    /// A client told something.
     pub fn hear(&mut self, at: u64, own: usize, event: &ClientEvent) {
-        // Taken out, so that what it does and the history can both be changed.
+        // Take the client out of the map, so that both it and the history can be mutated.
         let Some(mut known) = self.clients.remove(&own) else { return };
         match &mut known.does {
             Does::Sends { idle, open, producer } => {
@@ -290,7 +291,7 @@ impl Export {
             Does::Polls { subscribes, takes, process: Some(process), last } => {
                 if let ClientEvent::Polled(polled) = event {
                     let key = self.key(&polled.partition.topic, polled.partition.partition);
-                    // A topic that is read as a whole has grown.
+                    // A topic that is consumed in full has gained a partition.
                     if subscribes.is_none() && takes.insert(key) {
                         let keys = takes.iter().copied().collect();
                         self.at_once(at, *process, F::Assign, About::Keys(keys), Kind::Ok);
@@ -354,7 +355,8 @@ impl Export {
         }
     }
 
-    /// Takes what a poll returned of a partition; more of the same poll belong to the same operation.
+    /// Records the result of a poll for one partition. Results of the same poll are merged into one
+    /// operation.
     fn polled(&mut self, at: u64, process: Process, last: &mut Option<(u64, usize)>, polled: &Polled) {
         let part = self.part(polled);
         if let Some((poll, entry)) = *last
@@ -380,7 +382,6 @@ impl Export {
         (key, known)
     }
 
-    /// The reader at the end told something.
     pub fn hear_reader(&mut self, at: u64, event: &ClientEvent) {
         let process = match self.reader {
             Some(process) => process,
@@ -395,7 +396,7 @@ impl Export {
             }
         };
         match event {
-            // Each poll is an operation of its own: they are told apart by their number.
+            // Each poll is a separate operation, identified by its number.
             ClientEvent::Polled(polled) => {
                 let end = self.entries.len() - 1;
                 let same = self.entries[end].process == process && self.entries[end].f == F::Poll;
@@ -403,7 +404,7 @@ impl Export {
                 self.polled(at, process, &mut last, polled);
                 self.last_read = polled.poll;
             }
-            // It has everything; the poll that returns nothing says so.
+            // The reader has reached the end, which an empty poll indicates.
             ClientEvent::ClientClosed => {
                 self.tell(at, process, Kind::Invoke, F::Poll, About::Mops(vec![Mop::Poll(Vec::new())]));
                 self.complete(at, process, Kind::Ok, F::Poll, vec![Mop::Poll(Vec::new())], None);
@@ -429,22 +430,22 @@ impl Export {
         error: Option<&'static str>,
     ) {
         self.tell(at, process, kind, f, About::Mops(mops));
-        self.entries.last_mut().expect("just told").error = error;
+        self.entries.last_mut().expect("an entry was pushed above").error = error;
     }
 
-    /// An operation that takes no time.
+    /// Records an operation that completes immediately.
     fn at_once(&mut self, at: u64, process: Process, f: F, about: About, kind: Kind) {
         self.tell(at, process, Kind::Invoke, f, about.clone());
         self.tell(at, process, kind, f, about);
     }
 }
 
-/// A producer's message.
+/// Returns the value of an original message, as opposed to a later copy.
 fn plain(producer: u32, number: u64) -> Value {
     Value { message: MessageId { client: producer, number: number as u32 }, copy: 0 }
 }
 
-/// Adds what was polled of a partition to the rest of the poll.
+/// Merges one partition's records into a poll.
 fn add(parts: &mut Vec<(usize, Vec<(i64, MessageId)>)>, (key, records): (usize, Vec<(i64, MessageId)>)) {
     match parts.iter_mut().find(|(known, _)| *known == key) {
         Some((_, known)) => known.extend(records),

@@ -1,4 +1,5 @@
-//! Programs that copy in transactions: each transaction is one operation, told when it has ended.
+//! History of transactional copiers. Each transaction is one operation, whose contents are filled in when it
+//! ends.
 
 use client::event::TransactionEnd;
 use client::{ClientEvent, Made, MessageId, TopicPartition};
@@ -20,7 +21,7 @@ impl Export {
                 *open = Some(Transaction { entry: self.entries.len() - 1, ..Transaction::default() });
             }
             (ClientEvent::TransactionEnded { end, .. }, Some(_)) => {
-                let transaction = open.take().expect("it is open");
+                let transaction = open.take().expect("the match arm requires an open transaction");
                 let (kind, error) = match end {
                     TransactionEnd::Committed => (Kind::Ok, None),
                     TransactionEnd::Aborted => (Kind::Fail, Some("aborted")),
@@ -86,7 +87,7 @@ impl Export {
         }
     }
 
-    /// A transaction ended: what was in it is known now, so its invocation is told as well.
+    /// Completes a transaction. Its contents are known only now, so this also fills in the invocation.
     pub(super) fn end(
         &mut self,
         at: u64,
@@ -103,6 +104,6 @@ impl Export {
         });
         self.entries[transaction.entry].about = About::Mops(asked.collect());
         self.complete(at, process, kind, F::Txn, mops, error);
-        self.entries.last_mut().expect("just told").rebalanced = transaction.rebalanced;
+        self.entries.last_mut().expect("an entry was pushed above").rebalanced = transaction.rebalanced;
     }
 }

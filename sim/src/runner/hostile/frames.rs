@@ -1,8 +1,8 @@
-//! Frames that no honest client sends, made from the tables of Kafka's messages.
+//! Generates frames that no well-behaved client sends, based on the schemas of Kafka's messages.
 //!
-//! The tables are interpreted: every API and version that is known is covered, those of tomorrow too. What a frame may do
-//! to a cluster that believes it is bounded: only requests that read, or that write to names of its own, are made whole;
-//! everything else comes damaged.
+//! The schemas are interpreted at run time, so every known API and version is covered, including those added
+//! later. The effect on a cluster that accepts a frame is bounded: the only well-formed requests are those
+//! that read, or that write under the hostile client's own names. All others are malformed.
 
 use bytes::{BufMut, BytesMut};
 use wire::ApiKey;
@@ -11,7 +11,7 @@ use wire::schema::{Field, Schema, Type};
 use crate::scenario::Attack;
 use crate::world::chance::Chance;
 
-/// Requests that may arrive whole: they read, or write what nobody else looks at.
+/// APIs whose requests may be well-formed: they only read, or write data that no other client uses.
 const HARMLESS: [ApiKey; 24] = [
     ApiKey::Produce,
     ApiKey::Fetch,
@@ -39,33 +39,32 @@ const HARMLESS: [ApiKey; 24] = [
     ApiKey::ConsumerGroupDescribe,
 ];
 
-/// A large frame's size, in bytes.
+/// Size of a large frame, in bytes.
 const LARGE: usize = 512 * 1024;
 
-/// How deep lists in lists are filled.
+/// Maximum nesting depth to which lists are filled.
 const DEPTH: u32 = 4;
 
-/// Makes frames.
+/// Generator of hostile frames.
 #[derive(Clone, Debug)]
 pub struct Frames {
     chance: Chance,
-    /// Names of topics that there are.
+    /// Names of existing topics.
     topics: Vec<String>,
     correlation: i32,
 }
 
 impl Frames {
-    /// From this stream of chance.
     pub fn new(chance: Chance, topics: Vec<String>) -> Frames {
         Frames { chance, topics, correlation: 0 }
     }
 
-    /// A number below a bound.
+    /// Returns a random number in `0..bound`.
     pub fn below(&mut self, bound: u64) -> u64 {
         self.chance.below(bound)
     }
 
-    /// A frame with this fault, prefix included.
+    /// Generates a frame for `attack`, including its size prefix.
     pub fn frame(&mut self, attack: Attack) -> BytesMut {
         match attack {
             Attack::Garbage => {
@@ -102,7 +101,7 @@ impl Frames {
             Attack::Damaged => {
                 let api = self.any_version();
                 let mut body = self.whole(api);
-                // Past the key: what a damaged request of another API does is that API's own.
+                // Leave the API key intact, so that the request cannot turn into one that is not harmless.
                 for _ in 0..=self.chance.below(4) {
                     let at = 2 + self.chance.below(body.len() as u64 - 2) as usize;
                     body[at] ^= 1 << self.chance.below(8);
@@ -134,7 +133,7 @@ impl Frames {
         let mut body = self.whole((key, version));
         if self.chance.below(2) == 0 {
             let key = self.chance.below(1 << 16) as i16;
-            // An API that is known comes in a version that is not.
+            // Even if the random key is a known API, the version below is not supported.
             body[..2].copy_from_slice(&key.to_be_bytes());
         }
         let version = match self.chance.below(3) {
@@ -150,8 +149,8 @@ impl Frames {
         self.body(api, None, 0)
     }
 
-    /// Header and body. `lie`: the list of that number (counted from 1) says that it is longer than any frame; `large`:
-    /// the first text or bytes have that many bytes.
+    /// Generates a request header and body. `oversized_list` is the 1-based index of a list that claims to be
+    /// longer than any frame. `large` is the size of the first string or byte field.
     fn body(&mut self, (key, version): (ApiKey, i16), lie: Option<u32>, large: usize) -> BytesMut {
         let mut out = BytesMut::new();
         self.correlation = self.correlation.wrapping_add(1);
@@ -176,7 +175,7 @@ impl Frames {
     }
 }
 
-/// One body while it is written.
+/// State for writing one request body.
 struct Writing<'a> {
     frames: &'a mut Frames,
     out: &'a mut BytesMut,
@@ -273,10 +272,10 @@ impl Writing<'_> {
         }
     }
 
-    /// Small numbers most of the time: they mean something.
+    /// Returns mostly small numbers, since those are likely to be meaningful.
     fn number(&mut self, name: &str) -> i64 {
         match self.below(8) {
-            // How long an answer may wait is no threat, but it would keep the connection silent.
+            // A long timeout is harmless, but it would keep the connection idle.
             _ if name.ends_with("Ms") => self.below(500) as i64,
             0 => -1,
             1 => i64::MAX,
@@ -340,7 +339,7 @@ mod tests {
     use super::*;
     use crate::world::chance::derive;
 
-    /// What is made whole is whole: the generator knows the formats as the decoders do.
+    /// The generator and the decoders agree on the format of well-formed requests.
     #[test]
     fn stale_requests_can_be_read() {
         let mut frames = Frames::new(derive(1, "test"), vec!["orders".to_owned()]);
@@ -351,7 +350,7 @@ mod tests {
             let rope = wire::Rope::from(body.freeze());
             let mut reader = wire::Reader::new(&rope);
             wire::frame::RequestHeader::decode(&mut reader).unwrap();
-            // What was drawn need not be sensible; but it is read to its end.
+            // The random values need not make sense, but the request must decode completely.
             let read = wire::messages::AnyRequest::decode(api.0, api.1, &mut reader);
             if read.is_ok() && reader.finish().is_ok() {
                 seen.insert(api);

@@ -1,8 +1,9 @@
-//! A client that misbehaves: it sends what no honest client sends, and never does what it should.
+//! A misbehaving client that sends malformed and abusive requests.
 //!
-//! It speaks to brokers over connections of its own, a bounded number of them, at a regular rate. What it sends comes from
-//! its own stream of chance; it closes connections at any moment, leaves answers unread, and asks again and again. A node
-//! must neither stop nor jam for it: whatever it gets is an error in Kafka's words or a closed connection.
+//! The client sends to the brokers at a fixed rate over a bounded number of connections, and draws the frames
+//! from its own random stream. It closes connections at arbitrary moments, ignores responses, and sends
+//! bursts of requests. A node must neither crash nor stall because of it: the result must be a Kafka error or
+//! a closed connection.
 
 pub mod frames;
 
@@ -19,54 +20,49 @@ use crate::world::chance::Chance;
 use crate::world::{Boot, Machine};
 use frames::Frames;
 
-/// Connections that it keeps at once.
+/// Maximum number of open connections.
 const CONNECTIONS: usize = 6;
-/// Frames that it sends at most without reading an answer.
+/// Maximum number of frames that are sent without reading a response.
 const BURST: u64 = 20;
 
-/// What it does.
+/// Configuration of a hostile client.
 #[derive(Clone, Debug)]
 pub struct HostileSpec {
-    /// To whom it speaks.
     pub targets: Vec<Endpoint>,
-    /// The pause between two frames.
+    /// Interval between frames.
     pub every: Nanos,
-    /// So many, then it is quiet; absent: without end.
+    /// Number of frames to send; `None` means unlimited.
     pub count: Option<u64>,
-    /// What it sends; everything if empty.
+    /// Attacks to choose from; empty means all.
     pub attacks: Vec<Attack>,
-    /// Names of topics that there are.
+    /// Names of existing topics.
     pub topics: Vec<String>,
 }
 
-/// What became of it, for tests and reports.
+/// Statistics for tests and reports.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
-    /// Frames by what was wrong with them.
+    /// Number of frames sent, by attack.
     pub sent: SortedMap<Attack, u64>,
-    /// Answers.
     pub answered: u64,
-    /// Connections that brokers closed.
+    /// Connections closed by brokers.
     pub closed: u64,
-    /// Connections that could not be made.
+    /// Connection attempts that failed.
     pub refused: u64,
 }
 
-/// The client.
 #[derive(Clone)]
 pub struct Hostile {
     spec: HostileSpec,
     frames: Frames,
     next_at: Instant,
     left: u64,
-    /// Whether they stand.
+    /// True for connections that are established.
     conns: SortedMap<ConnId, bool>,
-    /// What became of it.
     pub counts: Counts,
 }
 
 impl Hostile {
-    /// A new incarnation.
     pub fn new(spec: HostileSpec, boot: &Boot<'_>) -> Hostile {
         let frames = Frames::new(Chance::from_seed(boot.seed), spec.topics.clone());
         Hostile {
@@ -93,7 +89,7 @@ impl Hostile {
         for _ in 0..times.min(self.left) {
             self.attack(conn, out);
         }
-        // Sometimes it is gone before it can be answered.
+        // Sometimes disconnect before the response can arrive.
         if self.frames.below(8) == 0 {
             self.conns.remove(&conn);
             out.items.push(Output::Close { conn, why: "had enough".to_owned() });

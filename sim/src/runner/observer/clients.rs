@@ -20,18 +20,18 @@ pub struct Clients {
     clients: Vec<ClientView>,
     /// The names of the producers' processes, in the order of the file.
     pub(super) producers: Vec<String>,
-    /// What consumers do with what they read.
+    /// Consumers' progress in processing the records that they polled.
     pub processing: Processing,
 }
 
-/// What is known of a client of the scenario, or of one of its processes.
+/// State of a client of the scenario, or of one of its processes.
 #[derive(Clone, Debug)]
 pub(super) struct ClientView {
     name: String,
     /// The index of the client of which it is an instance; its own if there is none.
     parent: usize,
     pub stats: ClientStats,
-    /// How many messages it has made, and in how many transactions.
+    /// Number of messages created so far.
     pub made: u64,
     pub transactions: u64,
     /// What its group gave it.
@@ -121,7 +121,7 @@ impl Clients {
         }
     }
 
-    /// What a client did, in numbers.
+    /// Updates the client's statistics.
     #[inline(always)]
     fn count(&mut self, judge: &mut Judge, at: SimTime, role: ClientRole, event: &ClientEvent) {
         let own = role.who.place;

@@ -12,18 +12,20 @@ use crate::world::{ProcId, SimTime, World};
 /// The nodes, partitions and rebalances of one cluster.
 #[derive(Clone, Debug, Default)]
 pub struct ClusterState {
-    /// The nodes' processes, by id.
+    /// Process of each node, by node id.
     pub nodes: SortedMap<i32, ProcId>,
     /// Committed states by topic and partition.
     pub partitions: SortedMap<(String, i32), PartitionState>,
-    /// How often one of them changed.
+    /// Number of partition changes so far.
     pub partition_changes: u64,
-    /// Grows with every change of `partitions` in a simulated run: also with deletions, and with a new controller.
+    /// Incremented on every change to `partitions` in a simulated run, including deletions and a new
+    /// controller.
     pub partitions_version: u64,
-    /// Those that had no leader when setting `min.insync.replicas` cleared their ELR and their last known leader. Kafka
-    /// elects nobody there without an unclean election (`scenarios/anomalies/A56.json`).
+    /// Partitions that had no leader when a change of `min.insync.replicas` cleared their ELR and their last
+    /// known leader. Kafka elects no leader for them without an unclean election
+    /// (`scenarios/anomalies/A56.json`).
     pub stranded: SortedSet<(String, i32)>,
-    /// The groups of which a coordinator told last that they prepare a rebalance.
+    /// Groups whose last reported state is `PreparingRebalance`.
     pub rebalancing: SortedSet<String>,
 }
 
@@ -47,7 +49,7 @@ impl ClusterState {
 }
 
 impl Observer {
-    /// The features that the cluster has now.
+    /// Records the cluster's current feature levels.
     pub fn features(&mut self, image: &MetadataImage) {
         self.judge.features(image);
     }

@@ -16,7 +16,7 @@ impl Observer {
         any
     }
 
-    /// Takes what happened in another world than the simulated one, into which nobody can look.
+    /// Handles an event from real nodes, whose internal state cannot be inspected.
     pub fn hear_outside(&mut self, happened: &Happened) {
         self.judge.on_real_nodes();
         self.dispatch(None, happened);
@@ -126,7 +126,7 @@ impl Observer {
         }
     }
 
-    /// What checkers have found since the last call is told.
+    /// Turns the checkers' new violations into findings, and adds them to the timeline.
     #[inline]
     pub(super) fn settle(&mut self, at: SimTime) {
         if self.judge.is_broken() {
@@ -135,7 +135,7 @@ impl Observer {
         }
     }
 
-    /// The findings from one on are new: each is a line of the timeline.
+    /// Adds a timeline entry for each finding from index `from` on.
     #[cold]
     #[inline(never)]
     pub(super) fn tell_findings(&mut self, at: SimTime, from: usize) {

@@ -39,7 +39,7 @@ use recorders::{Consoles, NodeEvents};
 use recording::Recording;
 pub use timeline::Timeline;
 
-/// A process, and who it is in the scenario.
+/// A process's name and its role in the scenario.
 #[derive(Clone, Debug)]
 struct Known {
     name: Arc<str>,
@@ -58,7 +58,7 @@ struct OffsetReset {
 enum Role {
     Node(i32),
     Client(ClientRole),
-    /// The reader at the end.
+    /// The final reader.
     Reader,
     Other,
 }
@@ -69,63 +69,60 @@ impl Role {
     }
 }
 
-/// A client's process.
+/// Identifies a client process.
 #[derive(Clone, Copy, Debug)]
 struct ClientRole {
-    /// As checkers know it, with its own place among the clients that are known.
+    /// The process's identity for the checkers, including its own client index.
     who: Who,
-    /// The place of the client of which it is an instance; its own if it is the only one.
+    /// Index of the client that this process is an instance of; equal to its own index if it is the only
+    /// instance.
     of: usize,
 }
 
-/// What a process wrote.
+/// Output of a process.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Console {
-    /// To standard output.
     pub stdout: String,
-    /// To standard error.
     pub stderr: String,
 }
 
 /// The state of the cluster, and the subscribers to the events of a run.
 #[derive(Clone)]
 pub struct Observer {
-    /// By the process's number.
+    /// Indexed by process id.
     roles: Vec<Option<Known>>,
-    /// Commands that take voters out of the quorum.
+    /// Commands that remove a voter from the quorum.
     voters_leave: Vec<ProcId>,
-    /// Where 0.0 s is.
+    /// The instant that reports show as 0.0 s.
     pub origin: SimTime,
     pub cluster: ClusterState,
     /// The events being dispatched; kept to reuse the allocation.
     happened: Vec<Happened>,
 
     // Subscribers.
-    /// The checkers, what was promised, and what was found.
+    /// The checkers, with the guarantees and the findings.
     pub judge: Judge,
     pub clients: Clients,
     pub timeline: Timeline,
     pub coverage: Coverage,
-    /// What each process wrote.
     pub consoles: Consoles,
-    /// Events of nodes since the last step that changed something: name and partition.
+    /// Name and partition of each node's events since the last step that changed something.
     pub node_events: NodeEvents,
     /// The events after which a partition or a transaction may not recover by itself.
     pub(super) damage: DamageEvents,
     /// Recorded only if a script sets it.
     pub group_history: Option<Box<GroupHistory>>,
-    /// The clients' history for other checkers, if it is asked for.
+    /// History for external checkers, if requested.
     export: Option<Box<Export>>,
-    /// Records the run, if a film is asked for.
+    /// Records the film, if requested.
     pub(crate) camera: Camera,
-    /// What is kept for explanations, in a run that repeats one which found something.
+    /// Events captured for explanations, when a run with findings is replayed.
     recordings: Vec<Recording>,
-    /// Sees what somebody wants to know who plays by hand.
+    /// Collects warnings and rates for the interactive shell.
     pub session_log: Option<Box<SessionLog>>,
 }
 
 impl Observer {
-    /// Of a scenario that has not begun.
     pub fn new(scenario: &Scenario) -> Observer {
         Observer {
             roles: Vec::new(),
@@ -148,24 +145,23 @@ impl Observer {
         }
     }
 
-    /// What concerns findings is kept from now on.
+    /// Starts capturing the events that are relevant to the given findings.
     pub fn keep_recordings(&mut self, recordings: Vec<Recording>) {
         self.recordings = recordings;
     }
 
-    /// What was kept.
     pub fn take_recordings(&mut self) -> Vec<Recording> {
         std::mem::take(&mut self.recordings)
     }
 
-    /// The film of the run, if one was made.
+    /// Finishes the film and returns it, if one was recorded.
     pub fn develop(&mut self, world: &mut World) -> Option<Film> {
         let reel = self.camera.take()?;
         let subjects = self.judge.findings.iter().map(|finding| &finding.breach.subject);
         Some(reel.develop(world, self.judge.lost_messages().into_iter(), subjects))
     }
 
-    /// From now on the clients' history is kept, to be written as a file.
+    /// Starts recording the clients' history for export.
     pub fn keep_history(&mut self, export: Export) {
         self.export = Some(Box::new(export));
     }
@@ -175,38 +171,38 @@ impl Observer {
         self.export.as_ref().map_or_else(Vec::new, |export| export.ack_seconds(self.origin.0))
     }
 
-    /// The clients' history as EDN, if it was kept.
+    /// Returns the clients' history as EDN, if it was recorded.
     pub fn take_history(&mut self) -> Option<String> {
         self.export.take().map(|export| export.into_edn(self.origin.0))
     }
 
-    /// The counts of a client, or of one of its processes.
+    /// Returns the statistics of a client or of one of its processes.
     pub fn stats(&self, name: &str) -> Option<&ClientStats> {
         self.clients.get(name).map(|client| &client.stats)
     }
 
-    /// How many messages a producer's process has made.
+    /// Returns the number of messages that a producer process has created.
     pub fn made(&self, process: &str) -> u64 {
         self.clients.get(process).map_or(0, |client| client.made)
     }
 
-    /// How many transactions a process has begun.
+    /// Returns the number of transactions that a process has started.
     pub fn transactions(&self, process: &str) -> u64 {
         self.clients.get(process).map_or(0, |client| client.transactions)
     }
 
-    /// Whether a group gave a partition to a consumer's process.
+    /// Returns true if a partition is assigned to a consumer process by its group.
     pub fn owns(&self, process: &str, topic: &str, partition: i32) -> bool {
         let known = self.clients.get(process).zip(self.judge.find(topic, partition));
         known.is_some_and(|(client, place)| client.owned.contains(&place))
     }
 
-    /// Virtual time of the scenario, in seconds.
+    /// Converts an instant to seconds since the start of the scenario.
     pub fn seconds(&self, at: SimTime) -> f64 {
         (at.0 as f64 - self.origin.0 as f64) / 1e9
     }
 
-    /// From now on the timeline is kept.
+    /// Starts the timeline, with `origin` as time zero.
     pub fn begin(&mut self, origin: SimTime) {
         self.origin = origin;
         self.judge.begin(origin);
@@ -216,41 +212,41 @@ impl Observer {
         }
     }
 
-    /// What is processed by now counts.
+    /// Counts the records whose processing has finished by `now`.
     #[inline]
     pub fn pass_to(&mut self, now: SimTime) {
         self.clients.count_processed_until(now);
     }
 
-    /// A line of the timeline.
+    /// Adds an entry to the timeline, if the timeline has started.
     pub fn tell(&mut self, at: SimTime, who: &str, text: String, tone: Tone) {
         let first = self.timeline.entries.len();
         self.timeline.push(at, who, text, tone);
         self.film_entries(at, first);
     }
 
-    /// From here on a warning that was told before is news again.
+    /// Lets warnings that were already reported appear in the timeline again.
     pub fn forget_warnings(&mut self) {
         self.timeline.forget_warnings();
     }
 
-    /// The place of a partition in the history, if it has one.
+    /// Returns a partition's index in the history, if it has one.
     pub fn place(&self, topic: &str, partition: i32) -> Option<PartitionIndex> {
         self.judge.find(topic, partition)
     }
 
-    /// The log of a partition's leader holds this now: as if the reader at the end had read it.
+    /// Passes the content of a leader's log to the checkers, as if the final reader had read it.
     pub fn finally_holds(&mut self, topic: &str, partition: i32, log: &Content, names: &Names) {
         let read = FinalRead { start: log.start, end: log.end, complete: log.complete };
         self.judge.finally_holds(topic, partition, &log.messages(names), read);
     }
 
-    /// Whether the reader has everything of a partition.
+    /// Returns true if the final reader has read a partition completely.
     pub fn finally_complete(&self, topic: &str, partition: i32) -> bool {
         self.judge.finally_read(topic, partition).is_some_and(|read| read.complete)
     }
 
-    /// Judges the history by what the final reader found.
+    /// Checks the history against the records that the final reader found.
     pub fn judge(&mut self, at: SimTime) {
         self.judge.judge_history();
         self.settle(at);
@@ -265,24 +261,25 @@ impl Observer {
         }
     }
 
-    /// What was not read to its high watermark was not read to its end, whatever the reader could see.
+    /// Marks a partition's final read as incomplete because it did not reach the high watermark, regardless
+    /// of what the reader could see.
     pub fn finally_cut_short(&mut self, topic: &str, partition: i32) {
         self.judge.finally_cut_short(topic, partition);
     }
 
-    /// How far the final read has come in a partition.
+    /// Returns the offset that the final read has reached in a partition.
     pub fn finally_read_to(&self, topic: &str, partition: i32) -> Option<i64> {
         self.judge.finally_read(topic, partition).map(|read| read.end)
     }
 
-    /// What is open in logs although no coordinator will end it.
+    /// Reports transactions that are open in a log although no coordinator will end them.
     pub fn hanging(&mut self, at: SimTime, hanging: &Hanging) {
         let known = self.judge.findings.len();
         self.judge.hanging(at, hanging);
         self.tell_findings(at, known);
     }
 
-    /// The names of all that was found.
+    /// Returns the names of all checkers that have findings.
     pub fn found_names(&self) -> SortedSet<String> {
         self.judge.findings.iter().map(|f| f.breach.checker.name().to_owned()).collect()
     }

@@ -1,7 +1,7 @@
-//! What a second run of the same seed keeps: of all that happened, what concerns the findings of the first.
+//! Records the events that concern a run's findings while its seed is replayed.
 //!
-//! A run is deterministic, so nothing has to be kept while it is not known what will be asked: the first run pays
-//! nothing, and the second keeps little, since it knows where to look.
+//! Runs are deterministic, so nothing needs to be recorded before the findings are known. The first run has
+//! no overhead, and the replay keeps only the relevant events.
 
 use std::sync::Arc;
 
@@ -11,137 +11,122 @@ use client::ClientEvent;
 use crate::checkers::Subject;
 use crate::world::{ProcEvent, SimTime, What};
 
-/// What a recording looks for.
+/// Selects the events that a recording keeps.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Watch {
-    /// Of which partition, or the quorum.
+    /// The partition, quorum or broker of the finding.
     pub subject: Subject,
-    /// An offset in its log.
+    /// An offset in the subject's log.
     pub offset: Option<i64>,
 }
 
-/// Something that happened.
+/// A recorded event.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Fact {
-    /// When.
     pub at: SimTime,
-    /// A node or a client, by name.
+    /// The name of the node or client.
     pub who: Arc<str>,
-    /// The node's id.
+    /// The node id; `None` for a client.
     pub node: Option<i32>,
-    /// What.
     pub what: Told,
 }
 
-/// What happened.
+/// The payload of a recorded event.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Told {
-    /// A batch with the offset was appended.
+    /// A batch that contains the watched offset was appended.
     Appended {
-        /// As leader, else as follower.
+        /// False for a follower.
         as_leader: bool,
-        /// The batch.
         mark: BatchMark,
     },
-    /// A leader's high watermark passed the offset.
+    /// A leader's high watermark passed the watched offset.
     Passed {
-        /// Before.
         from: i64,
-        /// After.
         to: i64,
     },
-    /// A broker leads.
+    /// A broker became leader.
     Leads {
-        /// The leader epoch.
         epoch: i32,
-        /// Its log end offset.
+        /// The leader's log end offset.
         start: i64,
     },
-    /// A log was cut below the offset.
+    /// A truncation removed the watched offset.
     Cut {
-        /// The log end offset before.
+        /// The log end offset before the truncation.
         from: i64,
-        /// After.
         to: i64,
     },
     /// A log was opened.
     Opened {
-        /// Its log end offset.
+        /// The log end offset.
         end: i64,
     },
-    /// A log start offset passed the offset.
+    /// A log start offset passed the watched offset.
     Deleted {
         /// The log start offset.
         to: i64,
     },
-    /// The controller committed a state.
+    /// The controller committed a partition state.
     State {
-        /// It.
         after: PartitionState,
-        /// Why.
         reason: ChangeReason,
     },
-    /// A batch with the offset was acknowledged.
+    /// A batch that contains the watched offset was acknowledged.
     Acked {
-        /// The message at the offset.
+        /// The number of the message at that offset.
         number: u64,
     },
     /// A batch was sent again.
     Retried {
-        /// After this error.
+        /// The error that caused the retry.
         error: &'static str,
-        /// Its messages.
+        /// The numbers of the first and the last message.
         numbers: (u64, u64),
     },
-    /// A poll returned the record at the offset.
+    /// A poll returned the record at the watched offset.
     Read,
-    /// Something happened to a node's process.
+    /// An event of a node's process.
     Proc(ProcEvent),
-    /// Something happened to a node's disk.
+    /// An event of a node's disk.
     Disk(String),
     /// A node won an election of the quorum.
     Won {
-        /// The epoch.
         epoch: i32,
-        /// The end of its log.
+        /// The winner's log end offset.
         start: i64,
     },
-    /// A node gave its vote.
+    /// A node granted its vote.
     Voted {
-        /// The epoch.
         epoch: i32,
-        /// To whom.
         candidate: i32,
     },
-    /// A group's coordinator committed its offset of the partition.
+    /// A group's coordinator committed an offset for the partition.
     Committed {
-        /// The group.
         group: Arc<str>,
-        /// The offset.
         offset: i64,
     },
-    /// A member was given the partition, or gave it up.
+    /// A member was assigned the partition (`true`), or gave it up (`false`).
     Owns(bool),
 }
 
-/// The recording of what concerns one finding.
+/// The events that concern one finding.
 #[derive(Clone, Debug)]
 pub struct Recording {
     watch: Watch,
-    /// In the order in which it happened.
+    /// In chronological order.
     pub facts: Vec<Fact>,
 }
 
-/// More than a story has use for: the first so many are kept.
+/// Maximum number of facts in a recording, which is more than an explanation needs. Later facts are dropped.
 const KEPT: usize = 10_000;
 
 impl Recording {
-    /// An empty one.
     pub fn of(watch: Watch) -> Recording {
         Recording { watch, facts: Vec::new() }
     }
 
-    /// Keeps what is to be kept of what happened.
+    /// Records an event if it concerns the finding.
     pub fn hear(&mut self, at: SimTime, who: &Arc<str>, node: Option<i32>, what: &What) {
         if self.facts.len() >= KEPT {
             return;

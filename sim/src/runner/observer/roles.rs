@@ -1,4 +1,4 @@
-//! Who a process is in the scenario, and what follows from that.
+//! Registers the role of each process with the observer.
 
 use super::{ClientRole, Known, Observer, OffsetReset, Role};
 use crate::checkers::judge::Who;
@@ -15,16 +15,14 @@ impl Observer {
         self.roles[at] = Some(Known { name: name.into(), role, offset_reset });
     }
 
-    /// A node's process.
     pub fn node(&mut self, proc: ProcId, name: &str, id: i32) {
         self.cluster.nodes.insert(id, proc);
         self.know(proc, name, Role::Node(id), None);
     }
 
-    /// A client's process.
     pub fn client(&mut self, proc: ProcId, name: &str, client: &Client) {
         let producer = self.clients.producers.iter().position(|p| p == name).map(|i| i as u32);
-        let place = |name| self.clients.index_of(name).expect("a client of this scenario");
+        let place = |name| self.clients.index_of(name).expect("every client of the scenario was registered at construction");
         let transactional = matches!(client.kind, ClientKind::Transactional { .. });
         let isolation = client.config.get("isolation.level");
         let who = Who {
@@ -52,12 +50,10 @@ impl Observer {
         self.know(proc, name, Role::Client(role), offset_reset);
     }
 
-    /// The reader at the end.
     pub fn reader(&mut self, proc: ProcId) {
         self.know(proc, "final-reader", Role::Reader, None);
     }
 
-    /// A process of a command.
     pub fn command(&mut self, proc: ProcId, name: &str, words: &[String]) {
         self.judge.settings.command(words);
         if words.iter().any(|word| word == "remove-controller") {
@@ -66,7 +62,7 @@ impl Observer {
         self.know(proc, name, Role::Other, OffsetReset::of(words));
     }
 
-    /// How many commands are under way that take a voter out of the quorum.
+    /// Returns the number of running commands that remove a voter from the quorum.
     pub fn removes_voters(&self, world: &World) -> usize {
         let runs = |proc: &&ProcId| !matches!(world.state(**proc), ProcState::Down | ProcState::Halted);
         self.voters_leave.iter().filter(runs).count()

@@ -1,4 +1,4 @@
-//! The timeline: what a class is told, with what comes again and again told once.
+//! Builds the timeline of a run, and collapses repetitive entries.
 
 use std::cmp::Ordering;
 use std::sync::Arc;
@@ -20,17 +20,17 @@ pub struct Timeline {
     pub entries: Vec<TimelineEntry>,
     /// The start of the first step. While it is `None`, the cluster is starting and entries are dropped.
     origin: Option<SimTime>,
-    /// The groups and transactional ids of the scenario: whose coordinators are told.
+    /// Groups and transactional ids whose coordinator changes appear in the timeline.
     coordinated: Coordinated,
     internal: Vec<InternalChanges>,
-    /// The warnings of each client since the last step that changed something: one that comes again and again is told
-    /// once.
+    /// Warnings of each client since the last step that changed something, so that repeats appear only once.
     warned: SortedSet<(String, String)>,
-    /// How many transactions each transactional id has committed.
+    /// Number of committed transactions, by transactional id.
     commits: SortedMap<Arc<str>, u32>,
 }
 
-/// Partitions of a coordinators' topic that changed at one instant for one reason, and their line in the timeline.
+/// Partitions of an internal topic that changed at the same instant for the same reason. They share one
+/// timeline entry.
 #[derive(Clone, Debug)]
 struct InternalChanges {
     at: SimTime,
@@ -40,10 +40,10 @@ struct InternalChanges {
     line: usize,
 }
 
-/// So many commits of a transactional id are lines of the timeline.
+/// Maximum number of commits per transactional id that appear in the timeline.
 const COMMITS_TOLD: u32 = 200;
 
-/// The longest text of the timeline, in characters: a hostile client has names of many KiB.
+/// Maximum length of a timeline text, in characters. A hostile client sends names of many KiB.
 const LONGEST_TEXT: usize = 400;
 
 fn shortened(mut text: String) -> String {
@@ -137,7 +137,8 @@ impl Timeline {
         }
     }
 
-    /// A program that copies for a day commits a transaction each second: the first ones are told.
+    /// Adds an entry, but only for the first commits of a transactional id: a copier may commit every second
+    /// for a day.
     fn tell_unless_routine(&mut self, at: SimTime, who: &str, event: &Event, mut text: String, tone: Tone) {
         if let Event::TransactionStateChanged { transactional_id, to: "CompleteCommit", .. } = event {
             let commits = self.commits.entry(transactional_id.clone()).or_default();
@@ -151,7 +152,7 @@ impl Timeline {
         self.push(at, who, text, tone);
     }
 
-    /// A coordinators' topic has many partitions that change together: they are one line of the timeline.
+    /// Adds or updates the single entry for all partitions of an internal topic that change together.
     fn tell_internal(&mut self, at: SimTime, who: &str, topic: &str, reason: &'static str) {
         if self.origin.is_none() {
             return;

@@ -1,4 +1,4 @@
-//! Clients of all kinds.
+//! Builds the `clients` section of a scenario.
 
 use wire::sorted::SortedSet;
 
@@ -22,7 +22,7 @@ pub(super) fn clients(root: &Tree, cluster: &Cluster) -> Result<Vec<Client>, Pro
         {
             return Err(Problem::new(
                 entry.key_span.clone(),
-                format!("\"{}\" cannot be a client's name: it already has another meaning", entry.key),
+                format!("\"{}\" cannot be a client's name: it is empty, reserved, or the name of a node", entry.key),
             ));
         }
         let kinds = entry.value.entries();
@@ -39,7 +39,7 @@ pub(super) fn clients(root: &Tree, cluster: &Cluster) -> Result<Vec<Client>, Pro
         let client = client(&entry.key, &kind.key, &kind.value, cluster)?;
         for process in client.processes() {
             if let Some(process) = processes.replace(process) {
-                let text = format!("two clients have a process \"{process}\"");
+                let text = format!("two clients have a process named \"{process}\"");
                 return Err(Problem::new(entry.key_span.clone(), text)
                     .help("the instances of a client are called NAME.1, NAME.2, …"));
             }
@@ -57,7 +57,7 @@ fn client(name: &str, kind: &str, tree: &Tree, cluster: &Cluster) -> Result<Clie
     {
         return Err(Problem::new(
             rate.span.clone(),
-            "a client with the rate 0 sends nothing, expected a rate such as \"100/s\"",
+            "a client with a rate of 0 sends nothing, expected a rate such as \"100/s\"",
         )
         .help("to start a client later, use \"start\": \"later\" and a step that starts it"));
     }
@@ -166,7 +166,7 @@ fn consumer(tree: &Tree, processing: Duration) -> Result<ClientKind, Problem> {
         Some(from) if partitions.is_empty() => {
             return Err(Problem::new(
                 from.span.clone(),
-                "\"from\" goes with partitions only: a group starts at its committed offsets",
+                "\"from\" can only be used with partitions: a group starts at its committed offsets",
             )
             .help("for a new group, set auto.offset.reset in config"));
         }
@@ -191,12 +191,12 @@ fn consumer(tree: &Tree, processing: Duration) -> Result<ClientKind, Problem> {
     Ok(ClientKind::Consumer { topics, group, partitions, from, processing, commit })
 }
 
-/// The topics that clients name.
+/// Checks the names of the topics that clients refer to.
 pub(super) fn topics_used(root: &Tree, names: &mut Names<'_>) -> Result<(), Problem> {
     for entry in root.field("clients").map_or(&[][..], Tree::entries) {
         for kind in entry.value.entries() {
             let named = |key: &str| kind.value.field(key).map_or(&[][..], Tree::one_or_many);
-            // A consumer's `from` is a place, a transactional client's a topic.
+            // `from` is a start position for a consumer, but a topic for a transactional client.
             let from = if kind.key == "transactional" { named("from") } else { &[] };
             for tree in named("topic").iter().chain(named("topics")).chain(from).chain(named("to")) {
                 names.topic_used(read::text(tree)?, &tree.span)?;

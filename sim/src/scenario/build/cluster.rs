@@ -1,4 +1,4 @@
-//! The cluster: nodes, voters, what work costs.
+//! Builds the `cluster` section of a scenario: nodes, voters and processing costs.
 
 use std::ops::Range;
 
@@ -48,7 +48,7 @@ pub(super) fn cluster(tree: &Tree) -> Result<Cluster, Problem> {
     })
 }
 
-/// Controllers that do not vote can only be where the voters are in the log.
+/// Checks that there is a voter, and that non-voting controllers occur only in a dynamic quorum.
 fn voters(tree: &Tree, nodes: &[NodeDef], config: &SortedMap<String, String>) -> Result<(), Problem> {
     let span = tree.span.start..tree.span.start + 1;
     if !nodes.iter().any(|n| n.voter) {
@@ -58,7 +58,7 @@ fn voters(tree: &Tree, nodes: &[NodeDef], config: &SortedMap<String, String>) ->
     match nodes.iter().find(|n| n.controller && !n.voter) {
         Some(node) if !dynamic => {
             let text = format!("{} cannot join a quorum whose voters are fixed", node.name);
-            let help = format!("set \"{BOOTSTRAP_SERVERS}\" in cluster.config, then voters can change");
+            let help = format!("set \"{BOOTSTRAP_SERVERS}\" in cluster.config to use a dynamic quorum");
             Err(Problem::new(span, text).help(help))
         }
         _ => Ok(()),
@@ -107,7 +107,7 @@ fn push_node(
     let name = if broker { format!("broker-{id}") } else { format!("controller-{id}") };
     if let Some(other) = nodes.iter().find(|n| n.id == id) {
         let text = format!("{name} would have the same id {id} as {}", other.name);
-        return Err(Problem::new(span, text).help("ids are unique across brokers and controllers"));
+        return Err(Problem::new(span, text).help("ids must be unique across brokers and controllers"));
     }
     let voter = def.and_then(|d| d.field("voter"));
     if let Some(tree) = voter.filter(|_| !controller) {

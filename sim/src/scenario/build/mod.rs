@@ -1,4 +1,5 @@
-//! From a checked tree to the types of a scenario: names, references, and what no table can say.
+//! Converts a tree that matches the schema into a scenario, and checks what the schema cannot express, such
+//! as names and references.
 
 mod clients;
 mod cluster;
@@ -16,7 +17,7 @@ use crate::coverage;
 use crate::problem::Problem;
 pub(super) use topics::topic_name;
 
-/// Builds the scenario of a tree that has the right shape.
+/// Builds a scenario from a tree that has passed the schema check.
 pub(super) fn scenario(
     root: &Tree,
     name: &str,
@@ -55,7 +56,7 @@ pub(super) fn scenario(
     })
 }
 
-/// Names of domain events.
+/// Parses `sometimes`, a list of domain event names.
 fn sometimes(tree: Option<&Tree>) -> Result<Vec<String>, Problem> {
     let known = coverage::kinds();
     for name in tree.map_or(&[][..], Tree::one_or_many) {

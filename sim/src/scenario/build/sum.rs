@@ -1,27 +1,27 @@
-//! Counts all steps, repetitions included, and their time. A scenario that cannot end within its limit, or that needs
-//! too much memory, is refused before it begins.
+//! Sums the number and the duration of all steps, including repetitions. A scenario that cannot finish within
+//! its time limit, or that would need too much memory, is rejected before it runs.
 
 use crate::problem::Problem;
 use crate::scenario::tree::Tree;
 use crate::scenario::{Duration, Step, Verb};
 
-/// The most steps that a run may have: the report has each of them.
+/// Maximum number of steps in a run. The report has an entry for each.
 const MOST: u64 = 1_000_000;
 
-/// Checks the steps of a scenario against what a run can do.
+/// Checks that the steps stay within [`MAX_STEPS`] and the time limit.
 pub(super) fn check(trees: &[Tree], steps: &[Step], limit: Duration) -> Result<(), Problem> {
     Sum { steps: 0, time: 0, limit }.add(trees, steps, 1)
 }
 
 struct Sum {
     steps: u64,
-    /// Nanoseconds that pass at least.
+    /// Minimum virtual time, in nanoseconds.
     time: u64,
     limit: Duration,
 }
 
 impl Sum {
-    /// Adds steps that are run so many times. A step's index is the place of its tree.
+    /// Adds `steps`, which run `times` times. `Step::index` is an index into `trees`.
     fn add(&mut self, trees: &[Tree], steps: &[Step], times: u64) -> Result<(), Problem> {
         for step in steps {
             let tree = &trees[step.index];
@@ -29,7 +29,7 @@ impl Sum {
                 Verb::Repeat(repeat) => u64::from(repeat.times).max(repeat.each.len() as u64),
                 _ => 1,
             };
-            // Going round for nothing takes time as well.
+            // Iterations of an empty loop are not free, so count them too.
             let idle = matches!(&step.verb, Verb::Repeat(repeat) if repeat.steps.is_empty());
             self.steps = self.steps.saturating_add(times.saturating_mul(if idle { rounds } else { 1 }));
             if self.steps > MOST {
@@ -64,6 +64,6 @@ impl Sum {
             false => format!("the steps up to here take {all}, but a run ends after {limit}"),
         };
         Problem::new(tree.span.clone(), text)
-            .help("\"limit\" at the top of the file sets the longest virtual time of a run")
+            .help("\"limit\" at the top of the file sets the maximum virtual time of a run")
     }
 }

@@ -1,4 +1,4 @@
-//! Topics that exist at 0.0 s.
+//! Builds the `topics` section: the topics that exist at 0.0 s.
 
 use crate::problem::Problem;
 use crate::scenario::settings::{Whose, settings};
@@ -21,7 +21,7 @@ pub(super) fn topics(root: &Tree, cluster: &Cluster) -> Result<Vec<Topic>, Probl
         {
             return Err(Problem::new(
                 other.span.clone(),
-                "this does not go with assignment, which already says it",
+                "this cannot be combined with assignment, which already determines it",
             )
             .help("remove one of the two"));
         }
@@ -55,12 +55,12 @@ pub(super) fn topics(root: &Tree, cluster: &Cluster) -> Result<Vec<Topic>, Probl
     Ok(topics)
 }
 
-/// What the controller takes where a topic says nothing.
+/// Returns the cluster's default for a topic setting, or 1 if it is not set.
 fn cluster_default(cluster: &Cluster, setting: &str) -> i64 {
     cluster.config.get(setting).and_then(|value| value.trim().parse().ok()).unwrap_or(1)
 }
 
-/// Kafka's rules for a topic's name.
+/// Checks a topic name against Kafka's rules.
 pub(in crate::scenario) fn topic_name(name: &str) -> Result<(), String> {
     let legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
     if name.is_empty() || name == "." || name == ".." || name.len() > 249 || !name.chars().all(legal) {

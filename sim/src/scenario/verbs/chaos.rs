@@ -1,4 +1,4 @@
-//! Random faults, drawn from the seed. What they are and when they come is in `runner::chaos`.
+//! Syntax of the `chaos` verb. `runner::chaos` generates and schedules the faults.
 
 use super::Form;
 use crate::problem::Problem;
@@ -7,7 +7,6 @@ use crate::scenario::tree::Tree;
 use crate::scenario::units::{Duration, DurationRange};
 use crate::scenario::{Verb, read};
 
-/// The verb `chaos`.
 pub(super) static CHAOS: Form = Form {
     key: opt("chaos", CHAOS_SHAPE, "Inject random faults, drawn from the seed."),
     beside: &[],
@@ -17,10 +16,10 @@ pub(super) static CHAOS: Form = Form {
 const CHAOS_SHAPE: Shape = Shape::Object(&Object {
     id: ObjectId::Chaos,
     name: "chaos",
-    doc: "Random faults, drawn from the seed. They never break what keep names.",
+    doc: "Random faults, drawn from the seed. They never break the properties listed in keep.",
     fields: &[
         req("for", Shape::Duration, "How long chaos lasts."),
-        opt("every", Shape::DurationRange, "The pause between two faults. Default: 2s..10s."),
+        opt("every", Shape::DurationRange, "The interval between faults. Default: 2s..10s."),
         opt(
             "faults",
             Shape::Object(&Object {
@@ -36,26 +35,26 @@ const CHAOS_SHAPE: Shape = Shape::Object(&Object {
             Shape::Object(&Object {
                 id: ObjectId::ChaosKeep,
                 name: "what chaos keeps",
-                doc: "The faults never break this, not even for a moment.",
+                doc: "Properties that the faults never break, not even briefly.",
                 fields: &[
-                    opt("quorum", Shape::Bool, "true: a majority of the controllers."),
-                    opt("min_isr", Shape::Bool, "true: min.insync.replicas for every partition."),
-                    opt("brokers", Shape::Int(0, 1000), "At least this many running brokers."),
+                    opt("quorum", Shape::Bool, "If true, a majority of the controllers stays available."),
+                    opt("min_isr", Shape::Bool, "If true, every partition keeps min.insync.replicas replicas in sync."),
+                    opt("brokers", Shape::Int(0, 1000), "Minimum number of running brokers."),
                 ],
             }),
-            "What the faults never break. Default: nothing.",
+            "Properties that the faults never break. Default: none.",
         ),
         opt(
             "swarm",
             Shape::Bool,
-            "true: each seed draws its own subset of the kinds, its own weights and its own rate. \
+            "If true, each seed draws its own subset of the kinds, its own weights and its own rate. \
              Default: true.",
         ),
     ],
 });
 
 const fn weight(name: &'static str) -> Field {
-    opt(name, Shape::Int(0, 1_000_000), "The weight of this kind. Default: 0, never drawn.")
+    opt(name, Shape::Int(0, 1_000_000), "The weight of this kind. Default: 0, which means never.")
 }
 
 const CHAOS_KINDS: [Field; 19] = [
@@ -80,46 +79,47 @@ const CHAOS_KINDS: [Field; 19] = [
     weight("unclean_election"),
 ];
 
-/// A kind of fault that chaos draws.
+/// A kind of fault that chaos can inject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ChaosKind {
-    /// kill -9 of a node, which is started again after a while.
+    /// kill -9 of a node, followed by a restart.
     Kill,
-    /// kill -9 or a power loss of a node again and again, each soon after its start.
+    /// Repeated kill -9 or power loss of a node, each soon after it starts.
     CrashLoop,
-    /// A controlled shutdown of a node, which is started again.
+    /// Controlled shutdown of a node, followed by a restart.
     Stop,
-    /// A power loss of a node's host, which is started again.
+    /// Power loss of a node's host, followed by a restart.
     PowerOff,
-    /// A node loses its disk, and starts with an empty one.
+    /// A node restarts with an empty disk.
     Wipe,
-    /// A broker starts with an old copy of its disk, or with another's.
+    /// A broker restarts with an old copy of its disk, or with another broker's disk.
     StaleDisk,
-    /// SIGSTOP and SIGCONT, of a node or a client.
+    /// SIGSTOP and SIGCONT of a node or a client.
     Pause,
-    /// A cut between hosts, and its end; a jam, connections that break, names that nobody resolves.
+    /// A temporary network partition, jammed link or DNS failure, or a connection reset.
     Cut,
-    /// Slow, lossy or narrow links, and their end.
+    /// Temporarily slow, lossy or bandwidth-limited links.
     Link,
-    /// Something wrong with a node's disk, a log directory or a partition's files, and its end.
+    /// A temporary fault of a node's disk, a log directory or a partition's files.
     Disk,
-    /// A node's or a client's wall clock steps or drifts, and is set right.
+    /// A temporary step or drift of a node's or a client's wall clock.
     Clock,
-    /// kill -9 of a client, which is started again.
+    /// kill -9 of a client, followed by a restart.
     ClientKill,
-    /// A client closes, and is started again.
+    /// Clean shutdown of a client, followed by a restart.
     ClientStop,
-    /// A hostile client of the scenario that has not been started runs for a while.
+    /// Runs one of the scenario's hostile clients that is not running already.
     Hostile,
-    /// What operators do: reassignments, settings, new, larger and deleted topics, elections, rolling restarts.
+    /// Operator actions: reassignments, configuration changes, creating, growing and deleting topics,
+    /// elections, and rolling restarts.
     Admin,
-    /// A controller is taken out of the quorum and put back, where voters can be changed.
+    /// Removes a controller from a dynamic quorum and adds it back.
     Voters,
-    /// A bit flips on a node's disk. Nothing covers it: only if it is named.
+    /// Flips a bit on a node's disk. `keep` cannot cover this, so it needs an explicit weight.
     BitFlip,
-    /// A power loss after syncs that lied. Nothing covers it: only if it is named.
+    /// A power loss after faked fsyncs. `keep` cannot cover this, so it needs an explicit weight.
     LostSync,
-    /// Unclean elections. Nothing covers them: only if they are named.
+    /// An unclean election. `keep` cannot cover this, so it needs an explicit weight.
     UncleanElection,
 }
 
@@ -147,7 +147,7 @@ impl ChaosKind {
         ChaosKind::UncleanElection,
     ];
 
-    /// The word in the file.
+    /// Returns the kind's name in scenario files.
     pub fn word(self) -> &'static str {
         match self {
             ChaosKind::Kill => "kill",
@@ -172,36 +172,34 @@ impl ChaosKind {
         }
     }
 
-    /// Whether `keep` can cover it: then what was promised holds whatever it does. Others are drawn only if the scenario
-    /// gives them a weight.
+    /// Returns true if `keep` can cover this kind, so that all guarantees hold despite it. Other kinds are
+    /// drawn only if the scenario gives them a weight.
     pub fn can_be_covered(self) -> bool {
         !matches!(self, ChaosKind::BitFlip | ChaosKind::LostSync | ChaosKind::UncleanElection)
     }
 }
 
-/// What chaos never breaks, not for an instant.
+/// Properties that chaos preserves at all times.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct Keep {
-    /// A majority of the voters runs, is connected, and has what is committed.
+    /// A majority of the voters is running, is connected, and has all committed records.
     pub quorum: bool,
-    /// `min.insync.replicas` of every partition are in sync and unharmed.
+    /// Every partition has `min.insync.replicas` unharmed replicas in sync.
     pub min_isr: bool,
-    /// The least number of running brokers.
+    /// Minimum number of running brokers.
     pub brokers: usize,
 }
 
-/// Random faults from the seed.
+/// Parameters of a `chaos` step.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Chaos {
-    /// How long.
     pub span: Duration,
-    /// The pause between two faults.
+    /// Interval between faults.
     pub every: DurationRange,
-    /// Weights of the kinds, in the order of the manual; those of weight 0 are left out.
+    /// Kinds with a nonzero weight, in the order of the manual.
     pub faults: Vec<(ChaosKind, u32)>,
-    /// What is never broken.
     pub keep: Keep,
-    /// Each seed draws its own subset of the kinds, its own weights and its own rate.
+    /// If true, each seed draws its own subset of the kinds, its own weights and its own rate.
     pub swarm: bool,
 }
 
@@ -212,7 +210,7 @@ fn chaos(tree: &Tree) -> Result<Chaos, Problem> {
         let at = tree.field("every").map_or(tree.span.clone(), |t| t.span.clone());
         return Err(Problem::new(
             at,
-            "there is no pause between the faults, expected one such as \"2s..10s\"",
+            "the interval between faults is zero, expected one such as \"2s..10s\"",
         ));
     }
     let weight = |kind: ChaosKind| match tree.field("faults") {

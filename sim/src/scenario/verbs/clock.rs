@@ -1,4 +1,4 @@
-//! Wall clocks.
+//! Syntax of the `clock` verb, which changes a host's wall clock.
 
 use super::Form;
 use crate::problem::Problem;
@@ -7,39 +7,37 @@ use crate::scenario::shape::{Object, ObjectId, Shape, opt, req};
 use crate::scenario::tree::Tree;
 use crate::scenario::{Verb, Who, read, units};
 
-/// The verb `clock`.
 pub(super) static CLOCK: Form = Form {
     key: opt("clock", CLOCK_SHAPE, "Change a wall clock."),
     beside: &[],
     read: |verb, names| Ok(Verb::Clock(clock(verb.value, names)?)),
 };
 
-/// A change of a wall clock.
+/// A change to a wall clock.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Clock {
-    /// Whose clock.
     pub node: Who,
-    /// Nanoseconds forward, negative for back.
+    /// Step in nanoseconds; negative values move the clock back.
     pub step: Option<i64>,
-    /// Microseconds gained in each second.
+    /// Drift in microseconds per second.
     pub drift_ppm: Option<i64>,
-    /// The clock is set right first.
+    /// If true, the clock is reset to the true time first.
     pub right: bool,
 }
 
 const CLOCK_SHAPE: Shape = Shape::Object(&Object {
     id: ObjectId::ClockChange,
     name: "a clock change",
-    doc: "Changes the wall clock only. The monotonic clock stays right.",
+    doc: "Changes the wall clock only. The monotonic clock is not affected.",
     fields: &[
         req("node", WHO, "The node or client whose clock changes."),
-        opt("step", Shape::Text, "Move the clock forward, or back as with \"-2h\"."),
+        opt("step", Shape::Text, "Move the clock forward by this duration, or back if it is negative, as in \"-2h\"."),
         opt(
             "drift_ppm",
             Shape::Int(-1_000_000, 1_000_000),
-            "Microseconds that the clock gains in each second.",
+            "Drift, in microseconds gained per second.",
         ),
-        opt("default", Shape::Bool, "true: set the clock right."),
+        opt("default", Shape::Bool, "If true, reset the clock to the true time."),
     ],
 });
 

@@ -1,4 +1,4 @@
-//! kafka-* commands: the line is split as a POSIX shell splits it.
+//! Syntax of the `command` and `type` verbs. Command lines are split as in a POSIX shell.
 
 use client::command::{CommandProcess, CommandSpec};
 use client::{Input, Output, Outputs, Rng};
@@ -17,7 +17,6 @@ use crate::scenario::{Duration, Verb, read};
 
 const TEXTS: Shape = Shape::List(&Shape::Text);
 
-/// The verb `command`.
 pub(super) static COMMAND: Form = Form {
     key: opt("command", Shape::Text, "Run a kafka-* command line on the lab host."),
     beside: &[
@@ -34,41 +33,40 @@ pub(super) static COMMAND: Form = Form {
     read: |verb, names| Ok(Verb::Command(Box::new(command(verb, names)?))),
 };
 
-/// The verb `type`.
 pub(super) static TYPE: Form = Form {
     key: opt(
         "type",
-        Shape::Either(&[Shape::Text, TEXTS], "a text or a list of lines"),
+        Shape::Either(&[Shape::Text, TEXTS], "a string or a list of lines"),
         "Write to the standard input of a command that runs in the background with stdin_open.",
     ),
     beside: &["into", "end_of_input"],
     read: |verb, names| Ok(Verb::Type(typed(verb, names)?)),
 };
 
-/// What may stand beside `command` and `type`.
+/// Keys that can accompany `command` and `type`.
 pub(super) const BESIDE: [Field; 11] = [
     opt(
         "prints",
         TEXTS,
-        "command: standard output must contain these, in this order. Each is a text or a /regex/.",
+        "command: standard output must contain these, in this order. Each is a string or a /regex/.",
     ),
     opt(
         "prints_error",
         TEXTS,
-        "command: standard error must contain these, in this order. Each is a text or a /regex/.",
+        "command: standard error must contain these, in this order. Each is a string or a /regex/.",
     ),
-    opt("lacks", TEXTS, "command: neither output may contain these. Each is a text or a /regex/."),
+    opt("lacks", TEXTS, "command: neither output may contain these. Each is a string or a /regex/."),
     opt("exit", Shape::Int(0, 255), "command: the expected exit status. Default: 0."),
     opt(
         "stdin",
-        Shape::Either(&[Shape::Text, TEXTS], "a text or a list of lines"),
+        Shape::Either(&[Shape::Text, TEXTS], "a string or a list of lines"),
         "command: its standard input.",
     ),
-    opt("stdin_open", Shape::Bool, "command: its standard input stays open, for type. Default: false."),
-    opt("into", Shape::Text, "type: the name of the command."),
-    opt("end_of_input", Shape::Bool, "type: standard input ends after this (^D). Default: false."),
+    opt("stdin_open", Shape::Bool, "command: keep standard input open for later type steps. Default: false."),
+    opt("into", Shape::Text, "type: the name of the background command to write to."),
+    opt("end_of_input", Shape::Bool, "type: close standard input afterwards (^D). Default: false."),
     opt("files", Shape::Map(&Shape::Json), "command: files that it can read, by path."),
-    opt("timeout", Shape::Duration, "command: the longest time that it may take. Default: 120s."),
+    opt("timeout", Shape::Duration, "command: the maximum time that it may take. Default: 120s."),
     opt(
         "background",
         Shape::Text,
@@ -79,49 +77,48 @@ pub(super) const BESIDE: [Field; 11] = [
 /// A kafka-* command line.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Command {
-    /// As it stands in the file.
+    /// The line as written in the file.
     pub line: String,
-    /// Split as a POSIX shell does, a leading path, `.sh` and `docker compose exec NODE` taken off.
+    /// The line split into arguments, without `docker compose exec NODE` and without the tool's directory and
+    /// `.sh` suffix.
     pub words: Vec<String>,
-    /// The node on whose host it runs, if `docker compose exec` names one.
+    /// The node on whose host the command runs, if `docker compose exec` names one.
     pub on: Option<String>,
-    /// In this order in standard output.
+    /// Patterns that must appear in standard output, in this order.
     pub prints: Vec<Pattern>,
-    /// In this order in standard error.
+    /// Patterns that must appear in standard error, in this order.
     pub prints_error: Vec<Pattern>,
-    /// Must not appear.
+    /// Patterns that must not appear in either output.
     pub lacks: Vec<Pattern>,
-    /// The exit status.
+    /// Expected exit status.
     pub exit: i32,
-    /// Standard input.
     pub stdin: Option<String>,
-    /// Standard input goes on with what later steps type.
+    /// If true, standard input stays open for later `type` steps.
     pub stdin_open: bool,
-    /// Files beside it.
+    /// Contents of the files that the command can read, by path.
     pub files: SortedMap<String, String>,
-    /// Longest virtual time.
+    /// Maximum virtual time that the command may take.
     pub timeout: Duration,
-    /// Runs on under this name.
+    /// Name under which the command keeps running in the background.
     pub background: Option<String>,
 }
 
-/// What is written to the standard input of a command that runs in the background.
+/// Input for a command that runs in the background.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Typed {
-    /// The command's name.
+    /// Name of the command.
     pub into: String,
-    /// The text, line breaks included.
+    /// The text, including line breaks.
     pub text: String,
-    /// Whether standard input ends behind it.
+    /// If true, standard input is closed after the text.
     pub ends: bool,
 }
 
-/// A text to look for.
+/// A pattern to search for in a command's output.
 #[derive(Clone, Debug)]
 pub enum Pattern {
-    /// As it stands.
+    /// A literal string.
     Text(String),
-    /// A regular expression, and its source.
     Regex(regex::Regex),
 }
 
@@ -136,7 +133,7 @@ impl PartialEq for Pattern {
 }
 
 impl Pattern {
-    /// The first match at or after `from`: where it ends.
+    /// Returns the end of the first match that starts at or after `from`.
     pub fn find(&self, text: &str, from: usize) -> Option<usize> {
         match self {
             Pattern::Text(t) => text[from..].find(t.as_str()).map(|i| from + i + t.len()),
@@ -154,7 +151,7 @@ impl std::fmt::Display for Pattern {
     }
 }
 
-/// The tools that a `command` step may name.
+/// Returns the tools that a `command` step can run.
 pub fn tools() -> Vec<&'static str> {
     client::command::names().collect()
 }
@@ -193,7 +190,7 @@ fn command(verb: &Written<'_>, names: &mut Names<'_>) -> Result<Command, Problem
     })
 }
 
-/// A text as it stands, or lines with their breaks.
+/// Returns a string unchanged, or joins a list of lines with a line break after each.
 fn lines(tree: &Tree) -> String {
     match &tree.kind {
         Kind::Text(text) => text.clone(),
@@ -201,7 +198,8 @@ fn lines(tree: &Tree) -> String {
     }
 }
 
-/// Whether later steps may type: nobody can while the step itself waits for the end of its command.
+/// Parses `stdin_open`. It requires `background`, since no later step can run while this one waits for its
+/// command.
 fn open_input(step: &Tree) -> Result<bool, Problem> {
     let Some(open) = step.field("stdin_open").filter(|open| open.boolean() == Some(true)) else {
         return Ok(false);
@@ -232,22 +230,22 @@ fn typed(verb: &Written<'_>, names: &Names<'_>) -> Result<Typed, Problem> {
     Ok(Typed { into: name.to_owned(), text: lines(verb.value), ends })
 }
 
-/// The name of a command that runs on: it must not mean somebody else.
+/// Parses the name of a background command, which must not be in use for anything else.
 fn background(tree: &Tree, names: &mut Names<'_>) -> Result<String, Problem> {
     let name = read::string(tree)?;
     if names.nodes.contains(&name) || names.clients.contains(&name) || RESERVED.contains(&name.as_str()) {
-        let text = format!("\"{name}\" cannot be the name of a command: it already has another meaning");
+        let text = format!("\"{name}\" cannot be the name of a command: it is reserved, or the name of a node or client");
         return Err(Problem::new(tree.span.clone(), text).help("later steps stop the command by this name"));
     }
     names.background.insert(name.clone());
     Ok(name)
 }
 
-/// The words of an admin client's command line.
+/// Parses an admin client's command line into arguments.
 pub(in crate::scenario) fn client_words(value: &Tree, nodes: &[&str]) -> Result<Vec<String>, Problem> {
     let Line { on, words } = tool_line(value)?;
     check_node(value, on.as_deref(), nodes)?;
-    // It runs on a host of its own, again and again, also while that node is down.
+    // An admin client runs repeatedly on its own host, even while the named node is down.
     if on.is_some() && words.iter().any(|w| w.contains("localhost")) {
         let text = "an admin client runs on its own host: no broker listens on localhost there";
         return Err(
@@ -263,8 +261,8 @@ pub(in crate::scenario) fn client_words(value: &Tree, nodes: &[&str]) -> Result<
     }
 }
 
-/// What a tool says if it fails before it asks anybody. Nobody reads what an admin client prints, so a run would not
-/// tell.
+/// Returns the error with which a tool fails before it sends any request. An admin client's output is
+/// ignored, so a run would not reveal the error.
 fn error_at_start(words: &[String], nodes: &[&str]) -> Option<String> {
     let mut spec = CommandSpec { words: words.to_vec(), ..CommandSpec::default() };
     spec.resolve(|host| nodes.contains(&host));
@@ -296,7 +294,7 @@ fn check_node(value: &Tree, on: Option<&str>, nodes: &[&str]) -> Result<(), Prob
     }
 }
 
-/// A command line split into words, the first of them a known tool.
+/// Splits a command line, and checks that it starts with a known tool.
 fn tool_line(value: &Tree) -> Result<Line, Problem> {
     let line = split(read::text(value)?).map_err(|why| Problem::new(value.span.clone(), why))?;
     let words = &line.words;
@@ -318,7 +316,8 @@ fn pattern(tree: &Tree) -> Result<Pattern, Problem> {
     let text = read::text(tree)?;
     match text.strip_prefix('/').and_then(|t| t.strip_suffix('/')).filter(|t| !t.is_empty()) {
         None => Ok(Pattern::Text(text.to_owned())),
-        // As a class reads output: `.` stays within a line, `^` and `$` stand at its ends.
+        // Match line by line, as a reader would expect: `.` stops at a line break, and `^` and `$` match at
+        // the ends of each line.
         Some(source) => match regex::RegexBuilder::new(source).multi_line(true).build() {
             Ok(regex) => Ok(Pattern::Regex(regex)),
             Err(e) => {
@@ -330,7 +329,7 @@ fn pattern(tree: &Tree) -> Result<Pattern, Problem> {
     }
 }
 
-/// Refuses what text programs make of a command line: no shell would split it as it was meant.
+/// Rejects characters that word processors substitute, since no shell would split such a line as intended.
 fn pasted(line: &str) -> Result<(), String> {
     if line.contains('\u{a0}') {
         return Err(
@@ -358,7 +357,7 @@ fn pasted(line: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// A command line, read.
+/// A parsed command line.
 #[derive(Debug, PartialEq, Eq)]
 struct Line {
     /// The node that `docker compose exec` names.
@@ -366,7 +365,7 @@ struct Line {
     words: Vec<String>,
 }
 
-/// Splits a command line; takes off `docker compose exec [-it] NODE`, a leading path and `.sh`.
+/// Splits a command line and strips `docker compose exec [-it] NODE`, the tool's directory and `.sh`.
 fn split(line: &str) -> Result<Line, String> {
     pasted(line)?;
     let mut on = None;

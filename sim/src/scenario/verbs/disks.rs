@@ -1,4 +1,4 @@
-//! Disks: what goes wrong with them, empty ones, and ones with older content.
+//! Syntax of the disk verbs: `wipe`, `snapshot`, `restore` and `disk`.
 
 use super::Form;
 use crate::problem::Problem;
@@ -10,55 +10,49 @@ use crate::scenario::values::partition_of;
 use crate::scenario::{After, Duration, DurationRange, FaultKind, Rot, Verb, Who, read, same_dir, units};
 use crate::world::Between;
 
-/// The verb `wipe`.
 pub(super) static WIPE: Form = Form {
-    key: opt("wipe", WHO, "Replace the disk by an empty one, formatted for the same cluster and node id."),
+    key: opt("wipe", WHO, "Replace a node's disk with an empty one, formatted for the same cluster and node id."),
     beside: &["covered"],
     read: |verb, names| Ok(Verb::Wipe(one_node(verb.value, names)?)),
 };
 
-/// The verb `snapshot`.
 pub(super) static SNAPSHOT: Form = Form {
     key: opt("snapshot", SNAPSHOT_SHAPE, "Save the current content of a node's disk, for restore."),
     beside: &[],
     read: |verb, names| Ok(Verb::Snapshot(snapshot(verb.value, names)?)),
 };
 
-/// The verb `restore`.
 pub(super) static RESTORE: Form = Form {
     key: opt(
         "restore",
         RESTORE_SHAPE,
-        "Give a node that is down a healthy disk with saved or copied content.",
+        "Replace the disk of a node that is down with a healthy one that has saved or copied content.",
     ),
     beside: &["covered"],
     read: |verb, names| Ok(Verb::Restore(restore(verb.value, names)?)),
 };
 
-/// The verb `disk`.
 pub(super) static DISK: Form = Form {
-    key: opt("disk", DISK_SHAPE, "Start a disk fault. It lasts until the fault \"none\"."),
+    key: opt("disk", DISK_SHAPE, "Start a disk fault. It lasts until a disk step with the fault \"none\"."),
     beside: &[],
     read: |verb, names| Ok(Verb::Disk(disk(verb.value, names)?)),
 };
 
-/// A disk fault.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DiskFault {
-    /// Whose disk.
     pub node: Who,
-    /// What is wrong with it; absent: nothing any more.
+    /// The fault to inject; `None` clears the faults.
     pub fault: Option<FaultKind>,
-    /// Only this log directory.
+    /// Restricts the fault to this log directory.
     pub dir: Option<String>,
-    /// Only this partition's files.
+    /// Restricts the fault to this partition's files.
     pub partition: Option<(String, i32)>,
-    /// When it begins.
+    /// Delay before the fault starts.
     pub after: After,
 }
 
 impl DiskFault {
-    /// The word in the file.
+    /// Returns the fault's name in scenario files.
     pub fn word(&self) -> &'static str {
         match self.fault {
             None => "none",
@@ -77,37 +71,34 @@ impl DiskFault {
 /// Saves the content of a node's disk under a name.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Snapshot {
-    /// Whose disk.
     pub node: Who,
-    /// The name by which it is restored.
+    /// Name by which `restore` refers to the snapshot.
     pub name: String,
 }
 
-/// A disk with saved or copied content, for a node that is down.
+/// Replaces the disk of a stopped node with saved or copied content.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Restore {
-    /// Whose disk is replaced.
     pub node: Who,
-    /// Which content.
     pub from: Source,
 }
 
-/// Where the content of a restored disk comes from.
+/// Source of the content of a restored disk.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Source {
-    /// A snapshot.
+    /// A snapshot, by name.
     Snapshot(String),
-    /// What a node's disk holds now.
+    /// The current content of a node's disk.
     Node(Who),
 }
 
 const SNAPSHOT_SHAPE: Shape = Shape::Object(&Object {
     id: ObjectId::Snapshot,
     name: "a snapshot",
-    doc: "A copy of the files that are now on a node's disk.",
+    doc: "A copy of the current files on a node's disk.",
     fields: &[
         req("node", WHO, "The node whose disk is saved."),
-        req("name", Shape::Text, "The name of the snapshot. restore uses it."),
+        req("name", Shape::Text, "The name by which restore refers to the snapshot."),
     ],
 });
 
@@ -118,14 +109,14 @@ const RESTORE_SHAPE: Shape = Shape::Object(&Object {
     fields: &[
         req("node", WHO, "The node whose disk is replaced. It must be down."),
         opt("snapshot", Shape::Text, "The name of a snapshot."),
-        opt("from", WHO, "A node. The current content of its disk is copied."),
+        opt("from", WHO, "A node whose current disk content is copied."),
     ],
 });
 
 const DISK_SHAPE: Shape = Shape::Object(&Object {
     id: ObjectId::DiskFault,
     name: "a disk fault",
-    doc: "It lasts until the fault \"none\" or a heal of \"everything\".",
+    doc: "A disk fault lasts until a disk step with the fault \"none\" or a heal of \"everything\".",
     fields: &[
         req("node", WHO, "The node whose disk has the fault."),
         req(
@@ -152,12 +143,12 @@ const DISK_SHAPE: Shape = Shape::Object(&Object {
             "bit_flip: on the \"disk\", where the page cache hides it until a power loss, or in the \
              \"cache\", where a power loss undoes it. Default: \"both\".",
         ),
-        opt("dir", Shape::Text, "Only in this log directory."),
-        opt("partition", Shape::Text, "Only in the files of this partition."),
+        opt("dir", Shape::Text, "Restrict the fault to this log directory."),
+        opt("partition", Shape::Text, "Restrict the fault to the files of this partition."),
         opt(
             "after",
             Shape::Either(&[Shape::Int(0, i64::MAX), Shape::Text], "a size or a duration"),
-            "Start the fault later: after this time, or after this many more bytes were written there.",
+            "Delay the fault by this duration, or until this many more bytes have been written to the affected files.",
         ),
     ],
 });
@@ -253,7 +244,7 @@ fn disk(tree: &Tree, names: &mut Names<'_>) -> Result<DiskFault, Problem> {
     })
 }
 
-/// A size or a duration: they differ by their units.
+/// Parses a size or a duration, depending on the unit.
 fn after(tree: &Tree) -> Result<After, Problem> {
     if let Some(bytes) = tree.integer() {
         return Ok(After::Bytes(bytes as u64));
@@ -269,7 +260,8 @@ fn after(tree: &Tree) -> Result<After, Problem> {
     }
 }
 
-/// A log directory of a node, as its configuration has it. Whom a reference stands for is known when the step runs.
+/// Parses a log directory and checks that the node has it. A node reference is not checked, since it is
+/// resolved only when the step runs.
 fn log_dir(tree: &Tree, node: &Who, names: &Names<'_>) -> Result<String, Problem> {
     let dir = read::string(tree)?;
     let Who::Name(node) = node else { return Ok(dir) };

@@ -1,5 +1,5 @@
-//! The verbs of steps. Each has one home: its type, what a file may say, and how that is read. What a verb does is in
-//! `runner::verbs`.
+//! The verbs of steps. Each verb's type, schema and parser are defined together. `runner::verbs` executes
+//! them.
 
 pub(super) mod chaos;
 mod clock;
@@ -25,52 +25,52 @@ use super::tree::Tree;
 use super::{Duration, DurationRange, Unsynced, Who};
 use crate::problem::Problem;
 
-/// What a step does.
+/// The action of a step.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Verb {
-    /// Let virtual time pass.
+    /// Advances virtual time.
     Wait(DurationRange),
-    /// Run a kafka-* command.
+    /// Runs a kafka-* command.
     Command(Box<Command>),
-    /// Write to the standard input of a command in the background.
+    /// Writes to the standard input of a background command.
     Type(Typed),
     /// kill -9
     Kill(Vec<Who>),
-    /// SIGTERM; whether the step waits until the process has ended.
+    /// SIGTERM. The flag is true if the step waits for the process to exit.
     Stop(Vec<Who>, bool),
-    /// The page cache is lost.
+    /// Cuts the power, so that the page cache is lost.
     PowerOff(Vec<Who>, Unsynced),
     /// SIGSTOP
     Pause(Vec<Who>),
     /// SIGCONT
     Resume(Vec<Who>),
-    /// A new process.
+    /// Starts a new incarnation of a process.
     Start(Vec<Who>),
-    /// A new, empty disk.
+    /// Replaces a node's disk with an empty one.
     Wipe(Who),
     /// Saves the content of a node's disk under a name.
     Snapshot(Snapshot),
-    /// A disk with saved or copied content.
+    /// Replaces a node's disk with saved or copied content.
     Restore(Restore),
-    /// A cut.
+    /// Partitions the network.
     Cut(Cut),
-    /// The end of a cut.
+    /// Ends a network partition, or all faults.
     Heal(Heal),
-    /// Connections between two sets break.
+    /// Resets the connections between two sets of hosts.
     Reset(Cut),
-    /// A link's settings.
+    /// Changes the settings of links.
     Link(Link),
-    /// Name resolution.
+    /// Starts or ends a DNS failure.
     Names(NamesFault),
-    /// A disk fault.
+    /// Starts or ends a disk fault.
     Disk(DiskFault),
-    /// A wall clock.
+    /// Changes a wall clock.
     Clock(Clock),
-    /// Random faults.
+    /// Injects random faults.
     Chaos(Box<Chaos>),
-    /// What must hold.
+    /// Checks a condition.
     Expect(Box<Expect>),
-    /// Repeated steps.
+    /// Repeats steps.
     Repeat(Repeat),
 }
 
@@ -103,7 +103,7 @@ impl Verb {
         }
     }
 
-    /// The word in the file.
+    /// Returns the verb's key in scenario files.
     pub fn word(&self) -> &'static str {
         self.kind().word()
     }
@@ -119,29 +119,29 @@ impl Verb {
     }
 }
 
-/// A verb as a file has it.
+/// The syntax of a verb in scenario files.
 pub struct Form {
-    /// Its word, its value, and what it does.
+    /// The verb's key, with the schema of its value and its documentation.
     key: Field,
-    /// Keys that may stand beside it, besides those that every step takes.
+    /// Keys that can accompany the verb, in addition to those that every step accepts.
     pub(super) beside: &'static [&'static str],
     pub(super) read: fn(&Written<'_>, &mut Names<'_>) -> Result<Verb, Problem>,
 }
 
 impl Form {
-    /// The word in the file.
+    /// Returns the verb's key in scenario files.
     pub fn word(&self) -> &'static str {
         self.key.name
     }
 }
 
-/// A verb in a file, about to be read.
+/// Input to a verb's parser.
 pub(super) struct Written<'a> {
-    /// What stands behind its word.
+    /// Value of the verb's key.
     pub value: &'a Tree,
-    /// The whole step.
+    /// The enclosing step.
     pub step: &'a Tree,
-    /// The variant for which the file is read.
+    /// The variant that is being built.
     pub variant: Option<&'a str>,
 }
 
@@ -174,11 +174,12 @@ pub static VERBS: [&Form; 22] = [
 const COVERED: Field = opt(
     "covered",
     Shape::Bool,
-    "power_off, wipe, restore: with true, the loss excuses no violation if enough other nodes \
+    "power_off, wipe, restore: if true, the data loss exempts no violation, provided that enough other nodes \
      hold the lost data at that moment. Default: false.",
 );
 
-/// The keys of a step: the verbs, those that every step takes, and those that belong to some verbs.
+/// Concatenates the keys of a step: the verbs, the keys that every step accepts, and the keys of particular
+/// verbs.
 pub(super) const fn keys<const ALL: usize>(verbs: [Field; 22], common: &[Field]) -> [Field; ALL] {
     let beside: [&[Field]; 6] =
         [&verbs, common, &expect::BESIDE, &command::BESIDE, &processes::BESIDE, &[COVERED]];
@@ -192,11 +193,11 @@ pub(super) const fn keys<const ALL: usize>(verbs: [Field; 22], common: &[Field])
         }
         part += 1;
     }
-    assert!(at == ALL, "every key has its place");
+    assert!(at == ALL, "ALL must equal the total number of keys");
     keys
 }
 
-/// The verbs' own keys.
+/// The key of each verb.
 pub(super) static VERB_KEYS: [Field; 22] = {
     let mut keys = [COVERED; 22];
     let mut at = 0;

@@ -1,4 +1,4 @@
-//! The network: cuts and their end, broken connections, links, and names that nobody resolves.
+//! Syntax of the network verbs: `cut`, `reset`, `heal`, `link` and `names`.
 
 use super::Form;
 use crate::problem::Problem;
@@ -8,25 +8,22 @@ use crate::scenario::tree::Tree;
 use crate::scenario::values::{TAIL, direction_of, link_settings};
 use crate::scenario::{Direction, LinkSettings, Verb, Who};
 
-/// The verb `cut`.
 pub(super) static CUT: Form = Form {
     key: opt(
         "cut",
         CUT_SHAPE,
-        "Cut the network between two sets: nothing is delivered, and connections are not reset.",
+        "Cut the network between two sets of hosts: nothing is delivered, and connections are not reset.",
     ),
     beside: &[],
     read: |verb, names| Ok(Verb::Cut(cut(verb.value, names)?)),
 };
 
-/// The verb `reset`.
 pub(super) static RESET: Form = Form {
-    key: opt("reset", RESET_SHAPE, "Break the existing connections between two sets. New ones can be made."),
+    key: opt("reset", RESET_SHAPE, "Reset the existing connections between two sets of hosts. New connections still succeed."),
     beside: &[],
     read: |verb, names| Ok(Verb::Reset(cut(verb.value, names)?)),
 };
 
-/// The verb `heal`.
 pub(super) static HEAL: Form = Form {
     key: opt(
         "heal",
@@ -46,36 +43,31 @@ pub(super) static HEAL: Form = Form {
     },
 };
 
-/// The verb `link`.
 pub(super) static LINK: Form = Form {
-    key: opt("link", LINK_SHAPE, "Change links from now on: latency, bandwidth, loss."),
+    key: opt("link", LINK_SHAPE, "Change the latency, bandwidth or packet loss of links."),
     beside: &[],
     read: |verb, names| Ok(Verb::Link(link(verb.value, names)?)),
 };
 
-/// The verb `names`.
 pub(super) static NAMES: Form = Form {
-    key: opt("names", NAMES_SHAPE, "Make the resolution of host names fail."),
+    key: opt("names", NAMES_SHAPE, "Make host name resolution fail."),
     beside: &[],
     read: |verb, names| Ok(Verb::Names(names_fault(verb.value, names)?)),
 };
 
-/// A cut.
+/// A network partition between the host sets `a` and `b`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Cut {
-    /// The first set.
     pub a: Vec<Who>,
-    /// The second set.
     pub b: Vec<Who>,
-    /// Which way.
     pub direction: Direction,
-    /// Breaks connections at once.
+    /// If true, existing connections are reset immediately.
     pub reset: bool,
-    /// Connections are accepted, and nothing is delivered on them.
+    /// If true, connections are accepted, but nothing is delivered on them.
     pub jam: bool,
 }
 
-/// The end of cuts, or of all faults.
+/// The faults that a `heal` step ends.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Heal {
     /// All cuts.
@@ -86,37 +78,34 @@ pub enum Heal {
     Between(Cut),
 }
 
-/// A change of links.
+/// A change to the links between two sets of hosts.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Link {
-    /// One end.
     pub from: Vec<Who>,
-    /// The other.
     pub to: Vec<Who>,
-    /// Which way.
     pub direction: Direction,
-    /// The new settings; absent for "as the cluster began".
+    /// New settings; `None` restores the initial ones.
     pub settings: Option<LinkSettings>,
 }
 
-/// Hosts that cannot find others by their names.
+/// A DNS failure.
 #[derive(Clone, Debug, PartialEq)]
 pub struct NamesFault {
     /// The hosts that cannot resolve names; all if empty.
     pub at: Vec<Who>,
     /// The hosts whose names cannot be resolved; all if empty.
     pub of: Vec<Who>,
-    /// Whether the names can be resolved again.
+    /// If true, the step ends the failure.
     pub resolved: bool,
 }
 
-/// Two sides.
+/// Schema of the two sides of a cut.
 const BETWEEN: Shape = Shape::Pair(&SIDE);
 
 const CUT_SHAPE: Shape = Shape::Object(&Object {
     id: ObjectId::Cut,
     name: "a cut",
-    doc: "Between two sets of nodes and clients. \"lab\" is the host that runs commands, \"rest\" is \
+    doc: "A cut separates two sets of nodes and clients. \"lab\" is the host that runs commands, \"rest\" is \
           all other hosts.",
     fields: &[
         req("between", BETWEEN, "The two sets."),
@@ -126,15 +115,15 @@ const CUT_SHAPE: Shape = Shape::Object(&Object {
             "\"forth\" drops only what the first set sends to the second, \"back\" only the opposite. \
              Default: \"both\".",
         ),
-        opt("reset", Shape::Bool, "true: also break the existing connections at once."),
-        opt("jam", Shape::Bool, "true: connections are accepted, but nothing is delivered on them."),
+        opt("reset", Shape::Bool, "If true, also reset the existing connections immediately."),
+        opt("jam", Shape::Bool, "If true, connections are accepted, but nothing is delivered on them."),
     ],
 });
 
 const RESET_SHAPE: Shape = Shape::Object(&Object {
     id: ObjectId::Reset,
     name: "a reset",
-    doc: "Between two sets of nodes and clients. \"lab\" is the host that runs commands, \"rest\" is \
+    doc: "A reset affects the connections between two sets of nodes and clients. \"lab\" is the host that runs commands, \"rest\" is \
           all other hosts.",
     fields: &[req("between", BETWEEN, "The two sets.")],
 });
@@ -146,10 +135,10 @@ const LINK_SHAPE: Shape = Shape::Object(&Object {
     fields: &[
         req("from", SIDE, "One end of the links."),
         req("to", SIDE, "The other end."),
-        opt("latency", Shape::DurationRange, "Latency in one direction."),
-        opt("loss", Shape::Share, "Share of packets that are lost and sent again."),
+        opt("latency", Shape::DurationRange, "One-way latency."),
+        opt("loss", Shape::Share, "Fraction of packets that are lost and retransmitted."),
         opt("bandwidth", Shape::Bandwidth, "Bandwidth from one host to another."),
-        opt("tail", TAIL, "Another latency for a share of the messages."),
+        opt("tail", TAIL, "Tail latency: a different latency for a fraction of the messages."),
         opt(
             "connect",
             Shape::DurationRange,
@@ -160,7 +149,7 @@ const LINK_SHAPE: Shape = Shape::Object(&Object {
             Shape::Words(&["both", "forth", "back"]),
             "\"forth\" changes only from → to, \"back\" only to → from. Default: \"both\".",
         ),
-        opt("default", Shape::Bool, "true: go back to the state at the start."),
+        opt("default", Shape::Bool, "If true, restore the initial settings."),
     ],
 });
 

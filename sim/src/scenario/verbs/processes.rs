@@ -1,4 +1,4 @@
-//! Processes: they die, end, freeze, go on and start. And the verb that does nothing but wait.
+//! Syntax of the process verbs (`kill`, `stop`, `power_off`, `pause`, `resume` and `start`), and of `wait`.
 
 use super::{Form, Written};
 use crate::problem::Problem;
@@ -7,14 +7,13 @@ use crate::scenario::shape::{Field, Shape, opt};
 use crate::scenario::tree::Tree;
 use crate::scenario::{DurationRange, Unsynced, Verb, units};
 
-/// What may stand beside `power_off`.
+/// Keys that can accompany `power_off`.
 pub(super) const BESIDE: [Field; 1] = [opt(
     "unsynced",
     Shape::Words(&["by chance", "lost", "kept"]),
     "power_off: what happens to data that was not synced. Default: \"by chance\".",
 )];
 
-/// The verb `wait`.
 pub(super) static WAIT: Form = Form {
     key: opt(
         "wait",
@@ -22,25 +21,23 @@ pub(super) static WAIT: Form = Form {
             &[Shape::Bool, Shape::DurationRange],
             "a duration such as \"10s\" or \"1s..5s\" (with stop: true or false)",
         ),
-        "Let virtual time pass. With stop: false does not wait until the process has ended.",
+        "Let virtual time pass. In a stop step, false means: do not wait for the process to exit.",
     ),
     beside: &[],
     read: |verb, _| Ok(Verb::Wait(span(verb)?)),
 };
 
-/// The verb `kill`.
 pub(super) static KILL: Form = Form {
-    key: opt("kill", WHOM, "End a process at once (kill -9). The page cache survives."),
+    key: opt("kill", WHOM, "Kill a process immediately (kill -9). The page cache survives."),
     beside: &[],
     read: |verb, names| Ok(Verb::Kill(whom(verb.value, names)?)),
 };
 
-/// The verb `stop`.
 pub(super) static STOP: Form = Form {
     key: opt(
         "stop",
         WHOM,
-        "End a process properly (SIGTERM): a node makes a controlled shutdown, a client closes.",
+        "Stop a process gracefully (SIGTERM): a node performs a controlled shutdown, and a client closes.",
     ),
     beside: &["wait"],
     read: |verb, names| {
@@ -49,7 +46,6 @@ pub(super) static STOP: Form = Form {
     },
 };
 
-/// The verb `power_off`.
 pub(super) static POWER_OFF: Form = Form {
     key: opt("power_off", WHOM, "Cut the power of a host. The page cache is lost."),
     beside: &["unsynced", "covered"],
@@ -63,21 +59,18 @@ pub(super) static POWER_OFF: Form = Form {
     },
 };
 
-/// The verb `pause`.
 pub(super) static PAUSE: Form = Form {
     key: opt("pause", WHOM, "Freeze a process (SIGSTOP)."),
     beside: &[],
     read: |verb, names| Ok(Verb::Pause(whom(verb.value, names)?)),
 };
 
-/// The verb `resume`.
 pub(super) static RESUME: Form = Form {
-    key: opt("resume", WHOM, "Let a paused process continue (SIGCONT)."),
+    key: opt("resume", WHOM, "Resume a paused process (SIGCONT)."),
     beside: &[],
     read: |verb, names| Ok(Verb::Resume(whom(verb.value, names)?)),
 };
 
-/// The verb `start`.
 pub(super) static START: Form = Form {
     key: opt("start", WHOM, "Start a new process with the same configuration."),
     beside: &[],

@@ -1,4 +1,4 @@
-//! Repeated steps.
+//! Syntax of the `repeat` verb.
 
 use super::Form;
 use crate::problem::Problem;
@@ -8,23 +8,21 @@ use crate::scenario::step::{STEP, steps};
 use crate::scenario::tree::Tree;
 use crate::scenario::{Step, Verb, Who, read};
 
-/// The verb `repeat`.
 pub(super) static REPEAT: Form = Form {
     key: opt("repeat", Shape::Object(&REPEATED), "Run steps several times, or once for each item of a list."),
     beside: &[],
     read: |verb, names| Ok(Verb::Repeat(repeat(verb.value, names, verb.variant)?)),
 };
 
-/// Repeated steps.
+/// A loop over steps.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Repeat {
-    /// How often, if not for each of a list.
+    /// Number of iterations if `each` is empty.
     pub times: u32,
-    /// For each of these.
+    /// Targets to iterate over.
     pub each: Vec<Who>,
-    /// Their name inside the steps.
+    /// Alias of the current target within the steps.
     pub name: Option<String>,
-    /// The steps.
     pub steps: Vec<Step>,
 }
 
@@ -56,7 +54,7 @@ fn repeat(tree: &Tree, names: &mut Names<'_>, variant: Option<&str>) -> Result<R
     if each.is_empty() == name.is_some() {
         return Err(Problem::new(
             tree.span.start..tree.span.start + 1,
-            "each and as are used together: as is the name that the steps use",
+            "each and as must be used together: as is the name that the steps use",
         ));
     }
     if let Some(name) = &name {

@@ -1,8 +1,8 @@
-//! What can be wrong with a disk, and how it strikes.
+//! Disk faults and their effects on operations.
 //!
-//! A fault lies on paths (a log directory, a partition's files, or everything) and lasts until it is taken away. It may
-//! begin later: after a time, or after so many bytes were written where it lies. Each kind draws from a stream of chance
-//! of its own, so that taking one fault away leaves the draws of all others as they were.
+//! A fault applies to a set of paths (a log directory, a partition's files, or everything) and lasts until it
+//! is removed. Its start can be delayed by a time, or by a number of bytes written to those paths. Each kind
+//! of fault has its own random stream, so removing one fault leaves the draws of all others unchanged.
 
 use std::fmt;
 
@@ -14,24 +14,21 @@ use super::super::chunks::ChunkStore;
 use super::super::time::{Between, SimTime};
 use super::{Body, InodeId, ROOT, SimDisk};
 
-/// What is wrong with a disk.
+/// The kind of a disk fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FaultKind {
-    /// Nothing more can be written: no space is left.
+    /// Writes fail because no space is left.
     Full,
-    /// Reads fail.
     ReadError,
-    /// Writes fail.
     WriteError,
-    /// Syncs fail.
     SyncError,
-    /// Syncs say that they are done, and nothing becomes durable; neither does the kernel's write-back.
+    /// Syncs report success without making anything durable. The kernel's write-back has no effect either.
     LyingSync,
-    /// Each operation takes so much longer, and so does each sync.
+    /// Every operation, including syncs, takes this much longer.
     Slow(Between),
-    /// Everything fails: the directory is gone.
+    /// All operations fail, as if the directory had disappeared.
     Offline,
-    /// So many bits flip, once.
+    /// Flips this many bits, once.
     BitFlip(u32, Rot),
 }
 
@@ -57,15 +54,15 @@ impl fmt::Display for FaultKind {
     }
 }
 
-/// Where a bit flips.
+/// The copy of the data in which a bit flips.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub enum Rot {
-    /// On the medium, and the page was read from it again since: everybody sees it.
+    /// On the medium and in the page cache, as if the page had been read again. Visible immediately.
     #[default]
     Both,
-    /// On the medium: the page cache hides it until the power is lost.
+    /// Only on the medium. The page cache hides it until a power loss.
     Medium,
-    /// In the page cache: a power loss brings the good bytes back, where they were durable.
+    /// Only in the page cache. A power loss restores the correct bytes if they were durable.
     Cache,
 }
 
@@ -79,26 +76,24 @@ impl fmt::Display for Rot {
     }
 }
 
-/// When a fault begins.
+/// Delay before a fault starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub enum After {
-    /// At once.
+    /// No delay.
     #[default]
     Now,
-    /// When so many more bytes were written where it lies.
+    /// After this many more bytes have been written to the fault's paths.
     Bytes(u64),
-    /// After a time.
+    /// After this time.
     Time(Nanos),
 }
 
-/// A fault that lasts until it is taken away.
+/// A fault that lasts until it is removed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DiskFault {
-    /// What is wrong.
     pub kind: FaultKind,
-    /// Where: paths, and all below them; everything if there are none.
+    /// Affected paths, including everything below them. Empty means the whole disk.
     pub under: Vec<String>,
-    /// When it begins.
     pub after: After,
 }
 
@@ -116,7 +111,7 @@ impl fmt::Display for DiskFault {
     }
 }
 
-/// A fault as the disk keeps it.
+/// A fault that has been added to a disk. It may not have started yet.
 #[derive(Clone, Debug)]
 pub(super) struct Lasting {
     id: u32,
@@ -125,19 +120,19 @@ pub(super) struct Lasting {
     bytes_left: u64,
 }
 
-/// What an operation does, as faults see it.
+/// Classification of an operation, for matching it against faults.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Does {
     Read,
-    /// So many bytes.
+    /// Writes this many bytes.
     Write(u64),
-    /// Gives space back: a file that is cut or removed.
+    /// Frees space by truncating or removing a file.
     Free,
     Sync,
 }
 
 impl FaultKind {
-    /// What an operation that it strikes ends with; `None`: it does not strike this one.
+    /// Returns the error that this fault causes for an operation, or `None` if the operation is unaffected.
     fn error(self, does: Does) -> Option<DiskError> {
         match (self, does) {
             (FaultKind::Full, Does::Write(_)) => Some(DiskError::Full),
@@ -150,7 +145,7 @@ impl FaultKind {
     }
 }
 
-/// Whether a path is one of these or lies below one.
+/// Returns true if `path` is at or below one of `under`, or if `under` is empty.
 fn is_under(path: &str, under: &[String]) -> bool {
     let below = |top: &String| {
         path.strip_prefix(top.as_str()).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
@@ -159,7 +154,7 @@ fn is_under(path: &str, under: &[String]) -> bool {
 }
 
 impl SimDisk {
-    /// Adds a fault. One that begins later has a key in the agenda when its time has come.
+    /// Adds a fault and returns its id. A delayed fault gets an event in the queue for when it starts.
     pub fn add_fault(&mut self, agenda: &mut Agenda, now: SimTime, host: u32, fault: DiskFault) -> u32 {
         self.next_fault += 1;
         let id = self.next_fault;
@@ -173,29 +168,29 @@ impl SimDisk {
         id
     }
 
-    /// Whether syncs of this disk lie, or did at some time.
+    /// Returns true if this disk has ever had a `LyingSync` fault.
     pub fn has_lied(&self) -> bool {
         self.has_lied
     }
 
-    /// A fault's time has come, or the bytes before it were written. `None`: it was taken away.
+    /// Starts a delayed fault whose time or byte count has been reached. Returns `None` if it has been
+    /// removed.
     pub fn fault_begins(&mut self, id: u32) -> Option<DiskFault> {
         let lasting = self.faults.iter_mut().find(|f| f.id == id)?;
         lasting.begun = true;
         Some(DiskFault { after: After::Now, ..lasting.fault.clone() })
     }
 
-    /// A fault that has begun.
+    /// Returns the fault with this id, if it has started.
     pub fn begun(&self, id: u32) -> Option<DiskFault> {
         self.faults.iter().find(|f| f.id == id && f.begun).map(|f| f.fault.clone())
     }
 
-    /// Takes a fault away.
     pub fn end_fault(&mut self, id: u32) {
         self.faults.retain(|f| f.id != id);
     }
 
-    /// Ends the faults that lie on these paths only; all faults, if there are none.
+    /// Removes the faults that are confined to the paths `under`, or all faults if `under` is empty.
     pub fn end_faults(&mut self, under: &[String]) {
         let ends = |path: &String| is_under(path, under);
         self.faults.retain(|f| {
@@ -204,12 +199,12 @@ impl SimDisk {
         });
     }
 
-    /// The faults that last, those that have not yet begun included.
+    /// Returns all faults, including those that have not started yet.
     pub fn faults(&self) -> impl Iterator<Item = &DiskFault> {
         self.faults.iter().map(|f| &f.fault)
     }
 
-    /// Meets the faults that lie on a path: how much longer the operation takes, or how it fails.
+    /// Applies the faults on `path` to an operation. Returns its extra latency or its error.
     pub(super) fn strike(
         &mut self,
         agenda: &mut Agenda,
@@ -243,21 +238,21 @@ impl SimDisk {
         Ok(Nanos(longer))
     }
 
-    /// Whether a path is gone with its disk.
+    /// Returns true if `path` is on an offline disk.
     pub(super) fn is_gone(&self, path: &str) -> bool {
         let gone =
             |f: &Lasting| f.begun && f.fault.kind == FaultKind::Offline && is_under(path, &f.fault.under);
         self.faults.iter().any(gone)
     }
 
-    /// Whether a sync of a path lies.
+    /// Returns true if syncs of `path` are faked.
     pub(super) fn lies_about(&self, path: &str) -> bool {
         let lies =
             |f: &Lasting| f.begun && f.fault.kind == FaultKind::LyingSync && is_under(path, &f.fault.under);
         self.faults.iter().any(lies)
     }
 
-    /// Whether what is dirty of an inode does not reach the medium, since syncs of it lie.
+    /// Returns true if an inode's dirty data cannot reach the medium because its syncs are faked.
     pub(super) fn keeps_from_medium(&self, inode: InodeId) -> bool {
         let lying = |f: &&Lasting| f.begun && f.fault.kind == FaultKind::LyingSync;
         self.faults
@@ -281,14 +276,15 @@ impl SimDisk {
         }
     }
 
-    /// Draws a place below these paths: file, byte and bit. Every byte is as likely as any other; `None`: there is none.
+    /// Picks a file, byte offset and bit below `under`, uniformly over all bytes. Returns `None` if there are
+    /// no bytes.
     pub fn draw_bit(&mut self, under: &[String], rot: Rot) -> Option<(String, u64, u8)> {
         let mut files: Vec<(String, u64)> = Vec::new();
         self.walk(ROOT, "", &mut |path, body| {
             if let Body::File(file) = body
                 && is_under(path, under)
             {
-                // What never reached the medium cannot rot there.
+                // Bytes that never reached the medium cannot be corrupted there.
                 let len = if rot == Rot::Medium { file.durable_len() } else { file.len() };
                 files.push((path.to_owned(), len));
             }
@@ -305,10 +301,10 @@ impl SimDisk {
             }
             at -= len;
         }
-        unreachable!("the place lies within all files together")
+        unreachable!("the drawn offset is less than the total size of the files")
     }
 
-    /// Flips one bit of a file; other replicas that share the chunk keep theirs.
+    /// Flips one bit of a file. Other replicas that share the chunk are not affected.
     pub fn flip_bit(
         &mut self,
         chunks: &mut ChunkStore,
@@ -326,12 +322,12 @@ impl SimDisk {
         Ok(())
     }
 
-    /// Whether there is a directory of this path.
+    /// Returns true if `path` is a directory.
     pub fn has_dir(&self, path: &str) -> bool {
         self.lookup(path).is_some_and(|inode| self.is_dir(inode))
     }
 
-    /// The directories of that name, in order: where a partition lies.
+    /// Returns the sorted paths of all directories called `name`. Used to locate a partition.
     pub fn dirs_named(&self, name: &str) -> Vec<String> {
         let mut found = Vec::new();
         self.walk(ROOT, "", &mut |path, body| {

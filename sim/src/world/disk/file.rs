@@ -1,4 +1,4 @@
-//! The content of one file: what the page cache holds, and what of it is durable.
+//! A file's content in the page cache, and the part of it that is durable.
 
 use bytes::Bytes;
 use wire::Rope;
@@ -7,13 +7,13 @@ use super::super::chunks::{CHUNK, ChunkId, ChunkStore, Extent};
 use super::super::time::SimTime;
 use super::fault::Rot;
 
-/// A medium writes sectors of this size whole, or not at all.
+/// The medium writes sectors of this size atomically.
 pub const SECTOR: u64 = 512;
 
-/// A file of this size is likely to fill its next chunk, too.
+/// A file of at least this size is likely to fill its next chunk too.
 const LARGE: u64 = 2 * CHUNK as u64;
 
-/// An extent and the place in the file behind it.
+/// An extent and the file offset at which it ends.
 #[derive(Clone, Copy, Debug)]
 struct Placed {
     end: u64,
@@ -66,7 +66,7 @@ impl Content {
         }
     }
 
-    /// The extents of a range that lies within the file.
+    /// Calls `visit` with each extent of a range, which must be within the file.
     #[inline(always)]
     fn each(&self, from: u64, len: u64, mut take: impl FnMut(Extent)) {
         let (mut at, end) = (from, from + len);
@@ -74,7 +74,7 @@ impl Content {
             return;
         }
         let mut i = match self.placed.last() {
-            // Most reads are of the tail.
+            // Most reads are at the end of the file.
             Some(last) if last.end - u64::from(last.extent.len) <= from => self.placed.len() - 1,
             _ => self.placed.partition_point(|p| p.end <= from),
         };
@@ -101,54 +101,53 @@ impl Content {
     }
 }
 
-/// A sync that is under way.
+/// A sync in progress.
 #[derive(Clone, Debug)]
 struct Flushing {
     ticket: u32,
-    /// How much of the present content it covers.
+    /// Length of the prefix of the current content that the sync covers.
     covers: u64,
-    /// What the medium has when it ends.
+    /// Content of the medium once the sync completes.
     writes: Writes,
 }
 
-/// What a sync leaves on the medium.
+/// The content that a sync writes to the medium.
 #[derive(Clone, Debug)]
 enum Writes {
-    /// The beginning of the present content.
+    /// A prefix of the current content.
     Beginning,
-    /// The content as it was when the sync began: the file was cut since.
+    /// The content from when the sync started; the file has been truncated since.
     BeforeCut(Content),
-    /// Nothing new: something later is there already.
+    /// Nothing, because newer content has already reached the medium.
     Overtaken,
 }
 
-/// What a power loss leaves of a file.
+/// The part of a file that survives a power loss.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Survives {
-    /// What was durable.
+    /// Only the durable content.
     Durable,
-    /// That, all truncations, and so many of the bytes at risk.
+    /// The durable content, all truncations, and this many of the unsynced bytes.
     AndMore(u64),
 }
 
-/// One file.
 #[derive(Clone, Debug, Default)]
 pub struct File {
     content: Content,
-    /// The durable content: so many bytes of `content`, unless it differs.
+    /// Length of the durable prefix of `content`, unless `pre_truncation` is set.
     durable: u64,
-    /// The durable content, if it is no beginning of `content`: a truncation that is not durable yet.
+    /// The durable content if it is not a prefix of `content`, because a truncation is not durable yet.
     differs: Option<Content>,
     open_chunk: Option<ChunkId>,
     flushing: Vec<Flushing>,
-    /// When the kernel writes back what is dirty.
+    /// Time at which the kernel writes back the dirty data.
     pub writeback_at: Option<SimTime>,
-    /// Where the medium differs from the page cache: bits that flipped in one of the two, by their byte's place.
+    /// Offset and mask of each byte in which a bit flip made the medium differ from the page cache.
     flips: Vec<(u64, u8)>,
 }
 
 impl File {
-    /// A file whose whole content is durable as soon as its name is.
+    /// Creates a file whose entire content is durable as soon as its name is.
     pub fn with(chunks: &mut ChunkStore, content: Bytes) -> File {
         let mut file = File::default();
         if !content.is_empty() {
@@ -159,17 +158,17 @@ impl File {
         file
     }
 
-    /// Its length in bytes.
     pub fn len(&self) -> u64 {
         self.content.len()
     }
 
-    /// Whether anything is not durable.
+    /// Returns true if any change is not durable yet.
     pub fn is_dirty(&self) -> bool {
         self.durable < self.len() || self.differs.is_some()
     }
 
-    /// Appends bytes: a reference, if they already lie in a chunk; else a copy into the file's own.
+    /// Appends bytes: by reference if they are already in a chunk, otherwise by copying them into the file's
+    /// open chunk.
     #[inline(always)]
     pub fn append(&mut self, chunks: &mut ChunkStore, bytes: &Bytes) {
         if let Some(extent) = chunks.find(bytes) {
@@ -202,7 +201,7 @@ impl File {
         }
     }
 
-    /// Cuts the file to `len` bytes; a longer `len` changes nothing.
+    /// Truncates the file to `len` bytes. Does nothing if the file is not longer than that.
     pub fn truncate(&mut self, chunks: &mut ChunkStore, len: u64) {
         if len >= self.len() {
             return;
@@ -223,11 +222,11 @@ impl File {
         self.content.truncate(chunks, len);
     }
 
-    /// Appends a range that lies within the file to `out`, sharing the chunks.
+    /// Appends a range of the file to `out` without copying. The range must be within the file.
     #[inline(always)]
     pub fn read(&self, chunks: &mut ChunkStore, from: u64, len: u64, out: &mut Rope) {
         match self.content.placed.last() {
-            // Who keeps up reads the end.
+            // Fast path for readers that are caught up and read the end of the file.
             Some(&Placed { end, extent })
                 if from + len == end && (1..=u64::from(extent.len)).contains(&len) =>
             {
@@ -243,7 +242,7 @@ impl File {
         self.content.each(from, len, |extent| chunks.read(extent, out));
     }
 
-    /// Copies a range that lies within the file.
+    /// Copies a range, which must be within the file.
     pub fn copy(&self, chunks: &ChunkStore, from: u64, out: &mut [u8]) {
         let mut done = 0;
         self.content.each(from, out.len() as u64, |extent| {
@@ -253,12 +252,12 @@ impl File {
         });
     }
 
-    /// A sync begins: what is written now will be durable when it ends.
+    /// Starts a sync. The current content will be durable when it completes.
     pub fn begin_flush(&mut self, ticket: u32) {
         self.flushing.push(Flushing { ticket, covers: self.len(), writes: Writes::Beginning });
     }
 
-    /// A sync ends.
+    /// Completes a sync. Its content becomes durable only if `done` is true.
     pub fn end_flush(&mut self, chunks: &mut ChunkStore, ticket: u32, done: bool) {
         let Some(place) = self.flushing.iter().position(|f| f.ticket == ticket) else { return };
         let Flushing { covers, writes, .. } = self.flushing.remove(place);
@@ -277,7 +276,7 @@ impl File {
         }
     }
 
-    /// The medium has something later than what the first syncs under way began with.
+    /// Marks the `first` oldest syncs in progress as superseded by newer content on the medium.
     fn overtake(&mut self, chunks: &mut ChunkStore, first: usize) {
         for flushing in &mut self.flushing[..first] {
             if let Writes::BeforeCut(mut content) = std::mem::replace(&mut flushing.writes, Writes::Overtaken)
@@ -287,7 +286,7 @@ impl File {
         }
     }
 
-    /// The kernel wrote back all that was dirty.
+    /// Makes all dirty data durable, as the kernel's write-back does.
     pub fn write_back(&mut self, chunks: &mut ChunkStore) {
         self.writeback_at = None;
         self.overtake(chunks, self.flushing.len());
@@ -301,7 +300,7 @@ impl File {
         }
     }
 
-    /// Flips the bits of a byte that lies within the file.
+    /// Flips the bits of `mask` in the byte at `offset`, which must be within the file.
     pub fn flip(&mut self, chunks: &mut ChunkStore, offset: u64, mask: u8, rot: Rot) {
         if rot != Rot::Medium {
             let mut byte = [0];
@@ -309,14 +308,14 @@ impl File {
             let flipped = Bytes::from(vec![byte[0] ^ mask]);
             self.overwrite(chunks, offset, 1, |chunks| chunks.adopt(flipped.clone()));
         }
-        // A page that is dirty is written with what flipped in it.
+        // A dirty page is later written back with the flipped bit, so it does not differ from the medium.
         let on_medium = offset < self.durable;
         if (rot == Rot::Medium || rot == Rot::Cache) && on_medium {
             self.flips.push((offset, mask));
         }
     }
 
-    /// After a power loss the file is what reached the medium.
+    /// Reduces the file to the content that reached the medium.
     pub fn after_power_loss(&mut self, chunks: &mut ChunkStore, survives: Survives) {
         match (survives, self.differs.take()) {
             (Survives::Durable, Some(old)) => {
@@ -342,22 +341,22 @@ impl File {
         self.writeback_at = None;
     }
 
-    /// How many of its bytes the medium has, too.
+    /// Returns the number of leading bytes that are also on the medium.
     pub fn durable_len(&self) -> u64 {
         self.durable
     }
 
-    /// How many bytes a power loss may take.
+    /// Returns the number of bytes that a power loss may destroy.
     pub fn at_risk(&self) -> u64 {
         self.len() - self.durable
     }
 
-    /// Whether the medium still has bytes that were cut off.
+    /// Returns true if the medium still holds bytes that were truncated.
     pub fn has_undead_tail(&self) -> bool {
         self.differs.is_some()
     }
 
-    /// Overwrites a range that lies within the file, in the page cache and on the medium.
+    /// Overwrites a range within the file, both in the page cache and on the medium.
     pub fn overwrite(
         &mut self,
         chunks: &mut ChunkStore,
@@ -379,7 +378,7 @@ impl File {
         self.content = new;
     }
 
-    /// Gives its chunks back.
+    /// Releases the file's chunks.
     pub fn free(mut self, chunks: &mut ChunkStore) {
         self.content.clear(chunks);
         self.drop_old(chunks);

@@ -1,15 +1,15 @@
-//! The disk of one host: page cache and durable state apart.
+//! The disk of one host, with separate page cache and durable state.
 //!
-//! - What was written is in the page cache at once. A process crash keeps the page cache.
-//! - A file's bytes are durable once a sync that began after them has ended, or once the kernel wrote them back: 5 to 35 s
-//!   after the file became dirty. A name is durable once its directory was synced (or the file was put there by
-//!   `replace`), or written back likewise. The directories above it become durable with it, as on file systems with a
-//!   journal.
-//! - A power loss keeps what is durable, and by chance parts of the rest: of the changes of a directory a beginning, of a
-//!   file's new bytes a beginning torn at sector size, perhaps with sectors that never were written, of a truncation
-//!   perhaps nothing; each file for itself.
+//! - Writes are in the page cache immediately. The page cache survives a process crash.
+//! - A file's bytes are durable once a sync that started after they were written has completed, or once the
+//!   kernel has written them back, 5 to 35 s after the file became dirty. A name is durable once its
+//!   directory has been synced or written back, or if `replace` created it. Its ancestor directories become
+//!   durable with it, as on journaling file systems.
+//! - A power loss keeps all durable state and a random part of the rest, independently for each file: a
+//!   prefix of a directory's changes, and a prefix of a file's new bytes that is torn at a sector boundary
+//!   and may contain unwritten sectors. A truncation may be undone.
 //!
-//! Bytes lie in the world's [`ChunkStore`].
+//! The bytes are stored in the world's [`ChunkStore`].
 
 mod fault;
 mod file;
@@ -35,14 +35,14 @@ use super::time::{Between, SimTime};
 use fault::Lasting;
 use file::File;
 
-/// How a disk behaves while nothing is wrong with it.
+/// Behaviour of a healthy disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DiskSpec {
-    /// How long a sync takes.
+    /// Duration of a sync.
     pub fsync: Between,
-    /// After which time the kernel writes back what is dirty.
+    /// Delay after which the kernel writes back dirty data.
     pub writeback: Between,
-    /// Its size in bytes; absent: without limit.
+    /// Size in bytes; `None` means unlimited.
     pub capacity: Option<u64>,
 }
 
@@ -56,7 +56,7 @@ impl Default for DiskSpec {
     }
 }
 
-/// What a disk whose syncs lie keeps from its medium is written back this much later, if it is honest by then.
+/// Interval at which the kernel retries a write-back that a `LyingSync` fault has blocked.
 const WRITEBACK_RETRY: Nanos = Nanos::from_secs(5);
 
 type InodeId = u32;
@@ -71,12 +71,12 @@ enum Body {
 
 #[derive(Clone, Debug)]
 struct Inode {
-    /// Names, open files, and changes of directories that are not durable yet.
+    /// Number of names, open files and not yet durable directory changes that refer to the inode.
     refs: u32,
     body: Body,
 }
 
-/// A change of a directory. The inode that it hides is kept until the change is durable.
+/// A change to a directory. The inode that it replaces or removes is kept until the change is durable.
 #[derive(Clone, Debug)]
 enum Change {
     Linked { name: String, hidden: Option<InodeId> },
@@ -96,7 +96,7 @@ impl Change {
 #[derive(Clone, Debug, Default)]
 struct Dir {
     entries: BTreeMap<String, InodeId>,
-    /// Not durable yet, in order.
+    /// Changes that are not durable yet, in order.
     changes: Vec<(u64, Change)>,
     writeback_at: Option<SimTime>,
 }
@@ -108,27 +108,26 @@ struct Handle {
     path: Box<str>,
 }
 
-/// What a ticket stands for.
+/// The data that a sync makes durable.
 #[derive(Clone, Debug)]
 enum Pending {
     File(InodeId),
-    /// The changes of these directories up to a number.
+    /// The changes to these directories, up to a change number.
     Dirs(Vec<InodeId>, u64),
     Nothing,
 }
 
-/// A sync or replace under way.
+/// A sync or replace in progress.
 #[derive(Clone, Debug)]
 struct Syncing {
     proc: u32,
     incarnation: u32,
     pending: Pending,
     result: Result<(), DiskError>,
-    /// It says that it is done, and did nothing.
+    /// True if the sync reports success without making anything durable.
     lies: bool,
 }
 
-/// The disk of one host.
 #[derive(Clone, Debug)]
 pub struct SimDisk {
     spec: DiskSpec,
@@ -139,13 +138,14 @@ pub struct SimDisk {
     syncing: BTreeMap<u32, Syncing>,
     next_ticket: u32,
     next_change: u64,
-    /// What the kernel will write back, soonest first.
+    /// Scheduled write-backs, earliest first.
     writeback: DueSet<(SimTime, InodeId)>,
-    /// The directory that was looked up last, until a name goes: the files of a log are opened one after the other.
+    /// Cache of the last directory lookup, since a log's files are opened one after another. Cleared when a
+    /// name disappears.
     recent_dir: Option<(String, InodeId)>,
     faults: Vec<Lasting>,
     next_fault: u32,
-    /// Whether a fault ever was that its syncs lie.
+    /// True if the disk has ever had a `LyingSync` fault.
     has_lied: bool,
     used: u64,
     sync_chance: Chance,
@@ -155,19 +155,18 @@ pub struct SimDisk {
     flip_chance: Chance,
 }
 
-/// What a sync's end means for a process.
+/// The completion of a sync, to be delivered to a process.
 #[derive(Clone, Copy, Debug)]
 pub struct Synced {
-    /// Who asked.
+    /// The process that started the sync.
     pub proc: u32,
-    /// Its incarnation then.
+    /// The incarnation that started the sync.
     pub incarnation: u32,
-    /// How it ended.
     pub result: Result<(), DiskError>,
 }
 
 impl SimDisk {
-    /// An empty disk; `host` names its streams of chance.
+    /// Creates an empty disk. `host` is used in the names of its random streams.
     pub fn new(seed: u64, host: &str, spec: DiskSpec) -> SimDisk {
         SimDisk {
             spec,
@@ -192,7 +191,7 @@ impl SimDisk {
         }
     }
 
-    /// An empty, healthy disk in the place of this one. Its streams of chance go on.
+    /// Replaces this disk with an empty, healthy one. The random streams continue.
     pub fn wipe(&mut self, chunks: &mut ChunkStore) {
         for inode in std::mem::take(&mut self.inodes) {
             if let Body::File(file) = inode.body {
@@ -218,7 +217,7 @@ impl SimDisk {
         }
     }
 
-    /// The process is gone: its open files are closed. Syncs under way still end.
+    /// Closes the open files of a process that has exited. Syncs in progress still complete.
     pub fn process_gone(&mut self, chunks: &mut ChunkStore) {
         for at in 0..self.handles.len() {
             if let Some(inode) = self.handles[at].inode.take() {
@@ -229,12 +228,12 @@ impl SimDisk {
         }
     }
 
-    /// Bytes of all files together.
+    /// Returns the total size of all files, in bytes.
     pub fn used(&self) -> u64 {
         self.used
     }
 
-    /// A sync ended. `None`: it was forgotten (power loss).
+    /// Completes a sync. Returns `None` if a power loss has discarded it.
     pub fn sync_done(&mut self, chunks: &mut ChunkStore, now: SimTime, ticket: u32) -> Option<Synced> {
         self.settle(chunks, now);
         let Syncing { proc, incarnation, pending, result, lies } = self.syncing.remove(&ticket)?;
@@ -260,7 +259,7 @@ impl SimDisk {
         Some(Synced { proc, incarnation, result })
     }
 
-    /// Writes back what is due.
+    /// Performs the write-backs that are due.
     #[inline(always)]
     fn settle(&mut self, chunks: &mut ChunkStore, now: SimTime) {
         if self.writeback.first().is_some_and(|(at, _)| *at <= now) {
@@ -271,7 +270,7 @@ impl SimDisk {
     #[cold]
     fn write_back_due(&mut self, chunks: &mut ChunkStore, now: SimTime) {
         while self.writeback.first().is_some_and(|(at, _)| *at <= now) {
-            let (at, inode) = self.writeback.pop_first().expect("it has a first");
+            let (at, inode) = self.writeback.pop_first().expect("the loop condition found a due write-back");
             if self.keeps_from_medium(inode) {
                 self.write_back_at(inode, at + WRITEBACK_RETRY);
                 continue;
@@ -287,7 +286,7 @@ impl SimDisk {
         }
     }
 
-    /// The kernel tries again later.
+    /// Reschedules an inode's write-back.
     fn write_back_at(&mut self, inode: InodeId, at: SimTime) {
         match &mut self.inodes[inode as usize].body {
             Body::File(file) => file.writeback_at = Some(at),
@@ -297,7 +296,7 @@ impl SimDisk {
         self.writeback.insert((at, inode));
     }
 
-    /// Something of an inode is dirty: the kernel will write it back.
+    /// Schedules a write-back for an inode that has become dirty.
     #[inline]
     fn dirtied(&mut self, now: SimTime, inode: InodeId) {
         let writeback_at = match &mut self.inodes[inode as usize].body {
@@ -312,7 +311,7 @@ impl SimDisk {
         }
     }
 
-    /// An inode may have become clean: then there is nothing to write back.
+    /// Cancels an inode's write-back if it has become clean.
     fn cleaned(&mut self, inode: InodeId) {
         let (dirty, writeback_at) = match &mut self.inodes[inode as usize].body {
             Body::File(file) => (file.is_dirty(), &mut file.writeback_at),
@@ -377,7 +376,7 @@ impl SimDisk {
                     self.release(chunks, child);
                 }
             }
-            Body::Free => unreachable!("it had a reference"),
+            Body::Free => unreachable!("an inode that has references is not free"),
         }
         self.free_inodes.push(id);
     }
@@ -385,7 +384,7 @@ impl SimDisk {
     fn dir(&mut self, id: InodeId) -> &mut Dir {
         match &mut self.inodes[id as usize].body {
             Body::Dir(dir) => dir,
-            _ => panic!("inode {id} is no directory"),
+            _ => panic!("inode {id} is not a directory"),
         }
     }
 
@@ -406,7 +405,7 @@ impl SimDisk {
         Some(at)
     }
 
-    /// The directory of a path, and the last name in it.
+    /// Resolves a path to its parent directory and its last component.
     fn parent<'p>(&mut self, path: &'p str) -> Result<(InodeId, &'p str), DiskError> {
         let (dir, name) = split_last_name(path);
         Ok((self.lookup_dir(dir)?, name))
@@ -423,7 +422,7 @@ impl SimDisk {
         Ok(inode)
     }
 
-    /// The directories on the way to a path, without what its last name stands for.
+    /// Returns the ancestor directories of a path, starting at the root.
     fn dirs_above(&self, path: &str) -> Vec<InodeId> {
         let mut dirs = Vec::with_capacity(4);
         dirs.push(ROOT);
@@ -442,15 +441,15 @@ impl SimDisk {
         self.dirtied(now, dir);
     }
 
-    /// Puts an inode (whose reference the name takes over) under a name.
+    /// Links an inode under a name. The name takes over the caller's reference.
     fn link(&mut self, now: SimTime, dir: InodeId, name: &str, inode: InodeId) {
         let hidden = self.dir(dir).entries.insert(name.to_owned(), inode);
         self.change(now, dir, Change::Linked { name: name.to_owned(), hidden });
     }
 
-    // --- looking, for checkers and reports: the page cache as it is
+    // --- inspecting the page cache, for checkers and reports
 
-    /// The paths of all files, sorted.
+    /// Returns the paths of all files, sorted.
     pub fn files(&self) -> Vec<String> {
         let mut found = Vec::new();
         self.walk(ROOT, "", &mut |path, body| {
@@ -461,7 +460,7 @@ impl SimDisk {
         found
     }
 
-    /// The whole content of a file.
+    /// Returns the entire content of a file.
     pub fn content(&self, chunks: &ChunkStore, path: &str) -> Option<Vec<u8>> {
         let Body::File(file) = &self.inodes[self.lookup(path)? as usize].body else { return None };
         Some(content_of(file, chunks))
@@ -479,7 +478,7 @@ impl SimDisk {
         }
     }
 
-    /// Writes all files and directories out below a real directory.
+    /// Writes all files and directories to the real directory `below`.
     pub fn keep(&self, chunks: &ChunkStore, below: &Path) -> std::io::Result<()> {
         std::fs::create_dir_all(below)?;
         let mut result = Ok(());
@@ -490,13 +489,14 @@ impl SimDisk {
             result = match body {
                 Body::Dir(_) => std::fs::create_dir_all(below.join(path)),
                 Body::File(file) => std::fs::write(below.join(path), content_of(file, chunks)),
-                Body::Free => unreachable!("a name stands for something"),
+                Body::Free => unreachable!("a directory entry never refers to a freed inode"),
             };
         });
         result
     }
 
-    /// Writes a whole file, durably, making its directories: for formatting a disk before the world begins.
+    /// Durably writes a whole file and creates its directories. Used to format a disk before the simulation
+    /// starts.
     pub fn put(&mut self, chunks: &mut ChunkStore, path: &str, content: Bytes) -> Result<(), DiskError> {
         let (dirs, name) = path.rsplit_once('/').unwrap_or(("", path));
         let at = self.put_dir(dirs)?;
@@ -509,7 +509,7 @@ impl SimDisk {
         Ok(())
     }
 
-    /// Makes a directory and those above it, durably.
+    /// Durably creates a directory and its ancestors.
     fn put_dir(&mut self, path: &str) -> Result<InodeId, DiskError> {
         let mut at = ROOT;
         for name in path.split('/').filter(|name| !name.is_empty()) {
@@ -526,18 +526,18 @@ impl SimDisk {
         Ok(at)
     }
 
-    /// All files and directories, as they are now.
+    /// Takes a snapshot of all files and directories.
     pub fn image(&self, chunks: &ChunkStore) -> DiskImage {
         let mut image = DiskImage::default();
         self.walk(ROOT, "", &mut |path, body| match body {
             Body::Dir(_) => image.dirs.push(path.to_owned()),
             Body::File(file) => image.files.push((path.to_owned(), content_of(file, chunks).into())),
-            Body::Free => unreachable!("a name stands for something"),
+            Body::Free => unreachable!("a directory entry never refers to a freed inode"),
         });
         image
     }
 
-    /// The content of an image, durably, in the place of this disk's. It is healthy.
+    /// Replaces this disk with a healthy one that durably holds the content of `image`.
     pub fn restore(&mut self, chunks: &mut ChunkStore, image: &DiskImage) -> Result<(), DiskError> {
         self.wipe(chunks);
         for dir in &image.dirs {
@@ -550,7 +550,7 @@ impl SimDisk {
     }
 }
 
-/// What a disk held at some moment.
+/// A snapshot of a disk's content.
 #[derive(Clone, Debug, Default)]
 pub struct DiskImage {
     dirs: Vec<String>,

@@ -1,4 +1,4 @@
-//! The disk of a host as one process uses it while it handles one input.
+//! A process's access to its host's disk while it handles one input.
 
 use broker_core::disk::{Disk, DiskError, FileId, Ticket};
 use bytes::Bytes;
@@ -13,25 +13,21 @@ use super::fault::Does;
 use super::file::File;
 use super::{Body, Change, Dir, Handle, InodeId, Pending, SimDisk, Syncing};
 
-/// Borrows what a disk operation touches. Counts in `cost` what the operations take beyond none.
+/// Implements `Disk` by borrowing the parts of the world that a disk operation touches.
 pub struct DiskPort<'a> {
-    /// The disk.
     pub disk: &'a mut SimDisk,
-    /// The bytes of all disks.
+    /// Storage for the bytes of all disks.
     pub chunks: &'a mut ChunkStore,
-    /// Where the ends of syncs go.
+    /// Receives the completion events of syncs.
     pub agenda: &'a mut Agenda,
-    /// Every operation is digested.
+    /// Receives every operation.
     pub digest: &'a mut Digest,
-    /// The time of the input.
+    /// Time of the input that is being handled.
     pub now: SimTime,
-    /// The disk's host.
     pub host: u32,
-    /// Who works.
     pub proc: u32,
-    /// Its incarnation.
     pub incarnation: u32,
-    /// What the operations cost.
+    /// Extra time that the operations have taken so far.
     pub cost: Nanos,
 }
 
@@ -47,7 +43,7 @@ impl DiskPort<'_> {
         self.disk.settle(self.chunks, self.now);
     }
 
-    /// Meets the faults that lie on a path.
+    /// Applies the faults on `path` to an operation, and adds its extra latency to `cost`.
     fn strike(&mut self, path: &str, does: Does) -> Result<(), DiskError> {
         if self.disk.faults.is_empty() {
             return Ok(());
@@ -57,7 +53,7 @@ impl DiskPort<'_> {
         Ok(())
     }
 
-    /// The same for a sync, during which the process does not wait: the sync itself takes longer.
+    /// Applies the faults on `path` to a sync. The extra latency delays the sync, not the process.
     fn strike_sync(&mut self, path: &str) -> Result<Nanos, DiskError> {
         if self.disk.faults.is_empty() {
             return Ok(Nanos::ZERO);
@@ -96,11 +92,12 @@ impl DiskPort<'_> {
     fn file(&mut self, inode: InodeId) -> &mut File {
         match &mut self.disk.inodes[inode as usize].body {
             Body::File(file) => file,
-            _ => panic!("an open file is a file"),
+            _ => panic!("an open handle refers to a file inode"),
         }
     }
 
-    /// A sync of `path` begins; `result` is what came of the faults on it, with how much longer it takes.
+    /// Starts a sync of `path`. `result` is the outcome of applying the faults: an error, or the extra
+    /// latency.
     fn start_sync(&mut self, path: &str, pending: Pending, result: Result<Nanos, DiskError>) -> Ticket {
         self.disk.next_ticket += 1;
         let ticket = self.disk.next_ticket;
@@ -115,7 +112,7 @@ impl DiskPort<'_> {
         let lies = !self.disk.faults.is_empty() && self.disk.lies_about(path);
         let result = result.map(|_| ());
         let Between { low, .. } = self.disk.spec.fsync;
-        assert!(takes >= low, "a sync takes its time");
+        assert!(takes >= low, "a sync takes at least the minimum fsync time");
         let (proc, incarnation) = (self.proc, self.incarnation);
         self.disk.syncing.insert(ticket, Syncing { proc, incarnation, pending, result, lies });
         self.agenda.push(self.now + takes, Kind::SyncDone, self.host, ticket);
@@ -126,13 +123,13 @@ impl DiskPort<'_> {
         self.disk.spec.capacity.is_none_or(|capacity| self.disk.used + more <= capacity)
     }
 
-    /// Begins a read: the file, if it has such a range, and where its bytes lie.
+    /// Starts a read. Returns the file and the chunk store if the range is within the file.
     #[inline(always)]
     fn range(&mut self, file: FileId, offset: u64, len: u64) -> Result<(&File, &mut ChunkStore), DiskError> {
         self.begin(ItemKind::DiskRead, offset << 16 | (file.0 & 0xffff), len);
         self.strike_file(file, Does::Read)?;
         let Body::File(file) = &self.disk.inodes[self.inode(file) as usize].body else {
-            unreachable!("an open file is one")
+            unreachable!("an open handle refers to a file inode")
         };
         if offset.checked_add(len).is_none_or(|end| end > file.len()) {
             Err(DiskError::Eof)
@@ -242,7 +239,8 @@ impl Disk for DiskPort<'_> {
             let (from, to) = (from_name.to_owned(), to_name.to_owned());
             self.disk.change(self.now, to_dir, Change::Renamed { from, to, hidden });
         } else {
-            // Two directories: the old name's reference hides in its change, the new name takes one of its own.
+            // A rename across directories: the unlink change keeps the old name's reference, and the new name
+            // takes its own.
             self.disk.retain(inode);
             self.disk.link(self.now, to_dir, to_name, inode);
             let change = Change::Unlinked { name: from_name.to_owned(), hidden: inode };
@@ -292,7 +290,7 @@ impl Disk for DiskPort<'_> {
         }
         let inode = self.inode(file);
         let Body::File(file) = &mut self.disk.inodes[inode as usize].body else {
-            unreachable!("an open file is one")
+            unreachable!("an open handle refers to a file inode")
         };
         for piece in pieces {
             file.append(self.chunks, piece);
@@ -309,7 +307,7 @@ impl Disk for DiskPort<'_> {
         self.strike_file(file, Does::Free)?;
         let inode = self.inode(file);
         let Body::File(file) = &mut self.disk.inodes[inode as usize].body else {
-            unreachable!("an open file is one")
+            unreachable!("an open handle refers to a file inode")
         };
         let before = file.len();
         file.truncate(self.chunks, len);
@@ -330,7 +328,8 @@ impl Disk for DiskPort<'_> {
         match place {
             Err(error) => self.start_sync(path, Pending::Nothing, Err(error)),
             Ok((longer, (dir, name))) => {
-                // Its bytes are on the medium before its name is: with the name comes the whole content.
+                // The bytes reach the medium before the name does, so the name never refers to partial
+                // content.
                 let file = File::with(self.chunks, content);
                 let inode = self.disk.alloc(Body::File(file));
                 self.disk.used += len;
@@ -343,7 +342,7 @@ impl Disk for DiskPort<'_> {
 
     fn sync(&mut self, file: FileId) -> Ticket {
         self.begin(ItemKind::DiskSync, file.0, 0);
-        // Only faults ask for its path.
+        // The path is needed only to match faults.
         let path = if self.disk.faults.is_empty() { "".into() } else { self.handle(file).path.clone() };
         let result = self.strike_sync(&path);
         let inode = self.inode(file);

@@ -1,30 +1,31 @@
-//! What a power loss leaves on a disk.
+//! The effect of a power loss on a disk.
 
 use super::super::chunks::ChunkStore;
 use super::super::time::SimTime;
 use super::file::{SECTOR, Survives};
 use super::{Body, Change, InodeId, SimDisk};
 
-/// What becomes of bytes and names that were not durable.
+/// The fate of bytes and names that are not durable at a power loss.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub enum Unsynced {
-    /// Any part of them may have reached the medium.
+    /// A random part of them has reached the medium.
     #[default]
     ByChance,
-    /// All of them are gone.
+    /// All of them are lost.
     Lost,
-    /// All of them had reached the medium.
+    /// All of them have reached the medium.
     Kept,
 }
 
 impl SimDisk {
-    /// The host lost its power: open files and syncs under way are gone, the page cache is what the medium has.
+    /// Simulates a power loss: discards open files and syncs in progress, and resets the page cache to the
+    /// medium's content.
     pub fn power_loss(&mut self, chunks: &mut ChunkStore, now: SimTime, unsynced: Unsynced) {
         self.settle(chunks, now);
         self.process_gone(chunks);
         let tickets: Vec<u32> = self.syncing.keys().copied().collect();
         for ticket in tickets {
-            let syncing = self.syncing.remove(&ticket).expect("it was listed");
+            let syncing = self.syncing.remove(&ticket).expect("the ticket was collected from this map above");
             for inode in syncing.pending.inodes() {
                 self.release(chunks, inode);
             }
@@ -39,8 +40,8 @@ impl SimDisk {
         self.recent_dir = None;
     }
 
-    /// Undoes the changes of a directory that did not reach the medium: all behind a point, since its changes reach it
-    /// in their order.
+    /// Undoes the changes to a directory that did not reach the medium. Changes reach it in order, so those
+    /// are a suffix.
     fn lose_names(&mut self, chunks: &mut ChunkStore, id: InodeId, unsynced: Unsynced) {
         let Body::Dir(dir) = &mut self.inodes[id as usize].body else { return };
         dir.writeback_at = None;
@@ -102,7 +103,8 @@ impl SimDisk {
                 0 => 0,
                 1 => at_risk,
                 _ => {
-                    // The medium writes whole sectors: the end lies at the end of one, or at that of the file.
+                    // The medium writes whole sectors, so the surviving data ends at a sector boundary or at
+                    // the end of the file.
                     let first = start / SECTOR;
                     let sectors = (start + at_risk).div_ceil(SECTOR) - first;
                     let end = (first + chance.below(sectors + 1)) * SECTOR;
@@ -117,11 +119,12 @@ impl SimDisk {
         {
             self.leave_holes(chunks, id, start, kept);
         }
-        let Body::File(file) = &self.inodes[id as usize].body else { unreachable!("it was one") };
+        let Body::File(file) = &self.inodes[id as usize].body else { unreachable!("the inode was matched as a file above") };
         self.used = self.used + file.len() - before;
     }
 
-    /// A few sectors of what survived were never written: the file's length reached the medium before them.
+    /// Zeroes a few of the surviving sectors, as if the file's length had reached the medium before their
+    /// data.
     fn leave_holes(&mut self, chunks: &mut ChunkStore, id: InodeId, start: u64, kept: u64) {
         let Body::File(file) = &mut self.inodes[id as usize].body else { return };
         let (first, last) = (start / SECTOR, (start + kept - 1) / SECTOR);

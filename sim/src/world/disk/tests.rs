@@ -1,4 +1,4 @@
-//! A disk as a process uses it, with crashes and power losses.
+//! Tests of the disk as a process uses it, including crashes and power losses.
 
 use broker_core::disk::{Disk, DiskError, FileId};
 use proptest::prelude::*;
@@ -8,7 +8,7 @@ use super::super::agenda::Agenda;
 use super::super::digest::Digest;
 use super::*;
 
-/// A disk, and what its operations touch.
+/// A disk with the parts of the world that its operations touch.
 #[derive(Clone)]
 struct Bench {
     disk: SimDisk,
@@ -43,7 +43,7 @@ impl Bench {
         }
     }
 
-    /// Lets all syncs under way end.
+    /// Completes all syncs in progress.
     fn sync_ends(&mut self) -> Vec<Result<(), DiskError>> {
         let mut results = Vec::new();
         while let Some(key) = self.agenda.pop() {
@@ -75,7 +75,7 @@ impl Bench {
         file
     }
 
-    /// `d/a` with synced content and a synced name.
+    /// Creates `d/a` with durable content and a durable name.
     fn synced(seed: u64, text: &[u8]) -> (Bench, FileId) {
         let mut bench = Bench::new(seed);
         bench.port().mkdir("d").unwrap();
@@ -167,7 +167,7 @@ fn followers_share_the_leaders_chunks() {
     assert_eq!(leader.content("log"), follower.content(&leader.chunks, "log"));
     let produced = 904_000;
     assert!(leader.chunks.bytes_held() < produced + 2_000, "{}", leader.chunks.bytes_held());
-    // A flipped bit is the leader's alone.
+    // A bit flip affects only the leader's copy.
     leader.disk.flip_bit(&mut leader.chunks, "log", 500_000, 3, Rot::Both).unwrap();
     let (ours, theirs) = (leader.content("log").unwrap(), follower.content(&leader.chunks, "log").unwrap());
     let differ: Vec<usize> = (0..produced).filter(|&i| ours[i] != theirs[i]).collect();
@@ -262,7 +262,7 @@ fn a_truncation_may_be_undone_by_a_power_loss() {
     assert_eq!(bench.content("d/a").unwrap(), b"0123new");
 }
 
-/// Adds a fault that begins `after`.
+/// Adds a fault that is delayed by `after`.
 fn breaks_later(bench: &mut Bench, kind: FaultKind, under: &[&str], after: After) -> u32 {
     let under = under.iter().map(|u| (*u).to_owned()).collect();
     bench.disk.add_fault(&mut bench.agenda, bench.now, 0, DiskFault { kind, under, after })
@@ -278,7 +278,7 @@ fn faults_strike_where_they_lie_and_end() {
     breaks(&mut bench, FaultKind::Full, &["d/a"]);
     assert_eq!(bench.port().append(file, &[Bytes::from_static(b"z")]), Err(DiskError::Full));
     bench.write("d/ab", b"not below d/a");
-    bench.port().truncate(file, 1).expect("what gives space back is let through");
+    bench.port().truncate(file, 1).expect("a full disk allows operations that free space");
     bench.disk.end_faults(&[]);
     assert_eq!(bench.port().append(file, &[Bytes::from_static(b"z")]), Ok(()));
     breaks(&mut bench, FaultKind::ReadError, &[]);
@@ -316,14 +316,14 @@ fn a_fault_begins_after_bytes_or_after_a_time() {
     port.append(file, &[Bytes::from_static(b"12345")]).unwrap();
     port.append(file, &[Bytes::from_static(b"6789")]).unwrap();
     assert_eq!(port.append(file, &[Bytes::from_static(b"ten")]), Err(DiskError::Io));
-    let key = bench.agenda.pop().expect("the world hears of it");
+    let key = bench.agenda.pop().expect("the start of the fault is queued");
     assert_eq!((key.a, key.b), (0, id));
     bench.disk.end_faults(&[]);
 
     let id = breaks_later(&mut bench, FaultKind::WriteError, &[], After::Time(Nanos::from_secs(3)));
     let append = |bench: &mut Bench| bench.port().append(file, &[Bytes::from_static(b"x")]);
     assert_eq!(append(&mut bench), Ok(()));
-    let key = bench.agenda.pop().expect("it lies ahead");
+    let key = bench.agenda.pop().expect("the start of the fault is scheduled");
     assert_eq!(key.at(), bench.now + Nanos::from_secs(3));
     assert!(bench.disk.fault_begins(id).is_some());
     assert_eq!(append(&mut bench), Err(DiskError::Io));
@@ -342,7 +342,7 @@ fn a_sync_that_lies_keeps_nothing_and_neither_does_the_kernel() {
     let mut lost = bench.clone();
     lost.power_loss(Unsynced::Lost);
     assert_eq!((lost.content("d/a").unwrap(), lost.content("d/b")), (b"x".to_vec(), None));
-    // Honest again, the disk gets it with the next write-back.
+    // Once the fault has ended, the next write-back makes the data durable.
     bench.disk.end_faults(&[]);
     bench.pass(10);
     assert!(bench.port().exists("d/b"));
@@ -455,7 +455,7 @@ fn a_sync_keeps_what_it_covers_though_the_file_was_cut_before_it_ended() {
     bench.port().sync_dir("d");
     bench.port().sync(file);
     bench.sync_ends();
-    // The medium has an "x" that is cut off, and then what was written over it.
+    // The medium receives an "x" that is then truncated, followed by the data written over it.
     bench.port().truncate(file, 0).unwrap();
     bench.port().append(file, &[Bytes::from_static(b"twelve bytes")]).unwrap();
     bench.port().sync(file);
@@ -470,7 +470,7 @@ fn a_sync_keeps_what_it_covers_though_the_file_was_cut_before_it_ended() {
     assert_eq!(after(Unsynced::Kept), b"twelve");
 }
 
-/// One operation of the property below.
+/// An operation of the property test below.
 #[derive(Clone, Debug)]
 enum Op {
     Append(usize, u16),
@@ -493,19 +493,20 @@ fn ops() -> impl Strategy<Value = Vec<Op>> {
     prop::collection::vec(op, 1..60)
 }
 
-/// What is known of one file: its content, and how much of its beginning is durable for certain.
+/// Model of a file: its content, and the length of the prefix that is certainly durable.
 #[derive(Clone, Default)]
 struct Known {
     content: Vec<u8>,
     durable: usize,
-    /// Of each sync under way.
+    /// Length covered by each sync in progress.
     covers: Vec<usize>,
 }
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(200))]
 
-    /// What was synced survives; what was not may be any part of it, torn at sectors; and nothing else appears.
+    /// Synced data survives. Any part of the unsynced data may survive, torn at sector boundaries. No other
+    /// data appears.
     #[test]
     fn synced_data_survives_any_power_loss(ops in ops(), seed in any::<u64>()) {
         let mut bench = Bench::new(seed);
@@ -524,7 +525,7 @@ proptest! {
                     known[f].content.extend(bytes);
                 }
                 Op::Truncate(f, n) => {
-                    // Only what is not durable: the rest is another test's.
+                    // Truncate only unsynced data; another test covers the rest.
                     let at = known[f].durable.max(known[f].content.len().saturating_sub(usize::from(n)));
                     bench.port().truncate(files[f], at as u64).unwrap();
                     known[f].content.truncate(at);
@@ -555,7 +556,8 @@ proptest! {
             after.power_loss(unsynced);
             for (f, file) in known.iter().enumerate() {
                 let left = after.content(&format!("d/{f}")).unwrap();
-                // The kernel may have written back more than was synced, even what was cut off since.
+                // The kernel may have written back more than was synced, including data that was truncated
+                // since.
                 let durable = file.durable.min(file.content.len());
                 prop_assert!(left.len() >= durable, "{} of {}", left.len(), durable);
                 prop_assert_eq!(&left[..durable], &file.content[..durable]);
@@ -580,7 +582,7 @@ proptest! {
     }
 }
 
-/// Whether the medium may still have bytes that were cut off.
+/// Returns true if the medium may still hold truncated bytes.
 fn known_cut(bench: &Bench, f: usize) -> bool {
     let inode = bench.disk.lookup(&format!("d/{f}")).unwrap();
     match &bench.disk.inodes[inode as usize].body {

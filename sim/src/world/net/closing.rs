@@ -1,4 +1,4 @@
-//! How connections end: closed in order, reset, or left behind by a process that is gone.
+//! Connection teardown: orderly close, reset, and the connections of a process that has exited.
 
 use std::collections::VecDeque;
 
@@ -9,14 +9,14 @@ use super::super::time::SimTime;
 use super::{Arrival, EndRef, Leaving, Load, Net, State};
 
 impl Net {
-    /// Closes a connection after what was sent. What a cut holds back is dropped.
+    /// Closes a connection after the data already sent. Data that a cut is holding back is dropped.
     pub fn close(&mut self, agenda: &mut Agenda, now: SimTime, proc: u32, id: ConnId) {
         let Some(end) = self.find(proc, id) else { return };
         self.unlist(end);
         self.leave(agenda, now, end, Leaving::Exit);
     }
 
-    /// A process is gone: so are its listeners and its ends of all connections.
+    /// Removes the listeners and connection ends of a process that has exited.
     pub fn process_left(&mut self, agenda: &mut Agenda, now: SimTime, proc: u32, how: Leaving) {
         self.stop_listening(proc);
         for (_, packed) in std::mem::take(&mut self.by_proc[proc as usize]) {
@@ -64,7 +64,7 @@ impl Net {
         self.free.push(end.conn() as u32);
     }
 
-    /// An end learns that its peer is gone.
+    /// Marks an end as closed after it has detected that its peer is gone.
     pub(super) fn lost(&mut self, end: EndRef) {
         self.unlist(end);
         let conn = &mut self.conns[end.conn()];
@@ -74,7 +74,7 @@ impl Net {
         }
     }
 
-    /// A host got something for a connection that it does not know.
+    /// Sends a reset in response to data for a connection that the host does not know.
     pub(super) fn reset_back(&mut self, agenda: &mut Agenda, now: SimTime, sender: EndRef) {
         let conn = &mut self.conns[sender.conn()];
         if conn.ends[sender.side()].state == State::Gone {
@@ -86,7 +86,7 @@ impl Net {
             return;
         }
         conn.reset_back = true;
-        // Not before what the other end had sent.
+        // The reset must not overtake data that the other end has already sent.
         let at = self.links.packet(now, here, there).max(conn.pipes[1 - sender.side()].last_arrival);
         agenda.push(at, Kind::ResetBack, sender.packed, sender.generation);
     }
@@ -101,7 +101,7 @@ impl Net {
         self.broken(end, ConnError::Reset)
     }
 
-    /// An end that was open hears that its connection is gone.
+    /// Fails an open end, and returns the notification for its process.
     pub(super) fn broken(&mut self, end: EndRef, why: ConnError) -> Option<(u32, u32, Arrival)> {
         let at = &mut self.conns[end.conn()].ends[end.side()];
         at.held.clear();
@@ -110,7 +110,7 @@ impl Net {
         Some((proc, incarnation, Arrival::Closed { conn, why }))
     }
 
-    /// Breaks all connections between two hosts at once. Both ends hear of it now.
+    /// Resets all connections between two hosts. Both ends are notified immediately.
     pub fn reset_between(&mut self, a: u32, b: u32, mut heard: impl FnMut(u32, u32, Arrival)) {
         for at in 0..self.conns.len() as u32 {
             let generation = self.conns[at as usize].generation;

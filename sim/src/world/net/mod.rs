@@ -1,14 +1,18 @@
-//! Connections over the links, as processes see TCP.
+//! TCP connections over the links, as processes observe them.
 //!
-//! - In order per connection; only the head of a direction's queue has a key in the agenda.
-//! - Setting up costs a round trip, and longer where the link says so. A host whose resolver fails finds nobody. A host that runs refuses what no process listens for; a host that is off or cut off is
-//!   silent until the time-out that Linux has (127 s), while requests are sent again after 1, 2, 4 … s.
-//! - What does not arrive because of a cut, a jam or a host that is off is sent again after 200 ms, 400 ms, … 120 s, and
-//!   so arrives some time after the heal, unless the sender has closed. After 924 s the sender gives up.
-//! - A dead process resets its connections, in order behind what it had sent. A host that lost its power says nothing;
-//!   when it is back, it resets whoever still sends to a connection that it does not know.
-//! - Buffers are finite: beyond [`WINDOW`] bytes that the receiver has not taken, frames wait at the sender, who hears of
-//!   it (`Sent`), and of their draining.
+//! - Delivery is in order for each connection. Only the head of each direction's queue has an entry in the
+//!   event queue.
+//! - Connection setup takes a round trip, plus the link's connect delay. It fails if the host name cannot be
+//!   resolved. A running host refuses connections to ports without a listener. A host that is off or
+//!   partitioned does not respond, so the SYN is retransmitted after 1, 2, 4 … s until Linux's timeout of 127
+//!   s.
+//! - Data that is blocked by a cut, a jam or a powered-off host is retransmitted after 200 ms, 400 ms, … 120
+//!   s. It therefore arrives some time after the fault has healed, unless the sender has closed the
+//!   connection. The sender gives up after 924 s.
+//! - A killed process resets its connections, after the data that it had sent. A host that loses power sends
+//!   nothing; once it is back, it responds with a reset to data for connections that it does not know.
+//! - Buffers are finite. Once the receiver has [`WINDOW`] bytes that it has not taken, further frames queue
+//!   at the sender, which is notified (`Sent`) of the backpressure and of its draining.
 
 mod closing;
 mod resending;
@@ -27,11 +31,13 @@ use super::agenda::{Agenda, Kind, Seq};
 use super::link::Links;
 use super::time::SimTime;
 
-/// What the buffers of both kernels hold together, in bytes: Kafka asks for 100 KiB on each side
-/// (`socket.send.buffer.bytes`, `socket.receive.buffer.bytes`). A single larger frame still passes, alone.
+/// Combined size of both kernels' socket buffers, in bytes. Kafka requests 100 KiB on each side
+/// (`socket.send.buffer.bytes`, `socket.receive.buffer.bytes`). A larger frame can still be sent if nothing
+/// else is in flight.
 pub const WINDOW: usize = 200 * 1024;
 
-/// One end of a connection: its place in the table and which of the two. Stale once its generation has passed.
+/// Handle to one end of a connection: the connection's index and the side. It is stale once the slot's
+/// generation has changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EndRef {
     packed: u32,
@@ -47,48 +53,50 @@ impl EndRef {
         (self.packed & 1) as usize
     }
 
-    /// The other end.
+    /// Returns the other end of the connection.
     pub(super) fn peer(self) -> EndRef {
         EndRef { packed: self.packed ^ 1, generation: self.generation }
     }
 
-    /// Whether it is the end of the process that was connected to.
+    /// Returns true for the end that accepted the connection.
     pub(super) fn is_acceptor(self) -> bool {
         self.side() == 1
     }
 
-    /// A number that no other connection has.
+    /// Returns a unique id for the connection.
     pub(super) fn connection(self) -> u64 {
         u64::from(self.generation) << 32 | self.conn() as u64
     }
 
-    /// Its place among all ends, and which of those that have the place one after the other.
+    /// Returns the end's index among all ends, and the generation that distinguishes successive users of that
+    /// index.
     pub(super) fn place(self) -> (usize, u32) {
         (self.packed as usize, self.generation)
     }
 }
 
-/// What a connection brings to a process: `conn` is the id by which the process knows it, `end` its end of it.
+/// A network event for a process. `conn` is the process's id for the connection, and `end` is its end of the
+/// connection.
 #[derive(Clone, Debug)]
 #[allow(missing_docs, reason = "described as a whole")]
 pub enum Arrival {
-    /// Somebody connected. The process's connection id is bound with [`Net::bind`].
+    /// An incoming connection. [`Net::bind`] assigns its connection id.
     Accepted { end: EndRef, listener: Listener, from_host: u32 },
-    /// A connection that was asked for stands.
+    /// An outgoing connection was established.
     Connected { conn: ConnId },
-    /// A connection that was asked for could not be made.
+    /// An outgoing connection could not be established.
     ConnectFailed { conn: ConnId, why: ConnError },
-    /// A frame, without its prefix.
+    /// A frame, without its size prefix.
     Frame { conn: ConnId, end: EndRef, frame: Rope },
-    /// The announcement of a frame that is too large.
+    /// A size prefix that exceeds the frame limit.
     Oversized { conn: ConnId, announced: i32 },
-    /// A jam drains.
+    /// Backpressure is easing: `bytes_left` bytes are still queued at the sender.
     Sent { conn: ConnId, bytes_left: usize },
-    /// The connection is gone.
+    /// The connection was closed.
     Closed { conn: ConnId, why: ConnError },
 }
 
-/// A frame that reached its process.
+/// A frame that has reached its process.
 #[derive(Debug)]
 #[allow(missing_docs, reason = "as in Arrival")]
 pub struct Delivery {
@@ -99,31 +107,26 @@ pub struct Delivery {
     pub frame: Rope,
 }
 
-/// How a process leaves its connections.
+/// The way in which a process ends, which determines what its peers see.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Leaving {
-    /// It exited: what was sent is still delivered, then the peer sees an orderly close.
+    /// Normal exit: sent data is still delivered, followed by an orderly close.
     Exit,
-    /// It was killed: peers see a reset.
+    /// Killed: peers see a reset.
     Killed,
-    /// Its host lost power: peers see nothing.
+    /// Power loss: peers see nothing.
     PowerLost,
 }
 
-/// A process that listens.
+/// A listening socket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Listening {
-    /// Its host.
     pub host: u32,
-    /// The port.
     pub port: u16,
-    /// Which of its listeners that is.
     pub listener: Listener,
-    /// The largest frame that it takes.
+    /// Maximum accepted frame size, in bytes.
     pub frame_limit: i32,
-    /// The process.
     pub proc: u32,
-    /// Its incarnation.
     pub incarnation: u32,
 }
 
@@ -155,34 +158,34 @@ struct Stall {
     timeout: Nanos,
 }
 
-/// What one end sends to the other.
+/// One direction of a connection.
 #[derive(Clone, Debug, Default)]
 struct Pipe {
-    /// On its way, in order.
+    /// Packets in flight, in order.
     queue: VecDeque<Packet>,
-    /// Whether the head of `queue` has a key in the agenda.
+    /// True if the head of `packets` has an entry in the event queue.
     armed: bool,
     last_arrival: SimTime,
-    /// Nothing gets through; a retransmission is in the agenda.
+    /// Set while the link is blocked and a retransmission is scheduled.
     stall: Option<Stall>,
-    /// On its way, or with the receiver but not yet taken, in bytes.
+    /// Bytes that are in flight, or have been received but not taken.
     outstanding: usize,
-    /// Taken by the receiver, whose acknowledgement did not get through, in bytes.
+    /// Bytes that the receiver has taken, but whose acknowledgement was blocked.
     unacknowledged: usize,
     ack_stall: Option<Stall>,
     drain_armed: bool,
-    /// What did not fit the window.
+    /// Data that did not fit into the window.
     backlog: VecDeque<Load>,
     backlog_bytes: usize,
-    /// Bytes that are not yet a whole frame: only senders that are no Kafka processes leave any.
+    /// Bytes of an incomplete frame. Only senders other than Kafka processes leave any.
     partial: Rope,
-    /// The receiver gave up reading after an oversized frame.
+    /// True if the receiver has stopped reading after an oversized frame.
     broken: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
-    /// The acceptor, until the connection reaches its process; the initiator, until it stands.
+    /// Not yet established (initiator), or not yet delivered to its process (acceptor).
     Opening,
     Open,
     Gone,
@@ -197,7 +200,7 @@ struct End {
     state: State,
     listener: Listener,
     frame_limit: i32,
-    /// The process takes no frames now; they are kept in `held`.
+    /// True while the process takes no frames; they accumulate in `held`.
     paused: bool,
     held: VecDeque<Load>,
 }
@@ -212,10 +215,10 @@ struct Conn {
     reset_back: bool,
 }
 
-/// A host, and a port of it.
+/// A host and a port number.
 pub type Port = (u32, u16);
 
-/// Whether a name means the host on which it is said.
+/// Returns true if a host name refers to the local host.
 pub fn is_localhost(name: &str) -> bool {
     matches!(name, "localhost" | "127.0.0.1" | "::1")
 }
@@ -223,23 +226,21 @@ pub fn is_localhost(name: &str) -> bool {
 /// Hosts, links and connections.
 #[derive(Clone, Debug)]
 pub struct Net {
-    /// The links.
     pub links: Links,
     hosts: Vec<Arc<str>>,
     host_on: Vec<bool>,
-    /// Names that cannot be resolved: (by whom, whose).
+    /// Pairs of (resolving host, target host) for which name resolution fails.
     unresolved: SortedSet<(u32, u32)>,
     listening: Vec<Listening>,
-    /// Ports of a host's `localhost` that lead to a port of another host.
+    /// Ports on a host's `localhost` that are forwarded to a port of another host.
     published: SortedMap<Port, Port>,
     conns: Vec<Conn>,
     free: Vec<u32>,
-    /// For each process: its connections by id, sorted, since ids only grow.
+    /// Connections of each process, sorted by id. Ids only increase.
     by_proc: Vec<Vec<(ConnId, u32)>>,
 }
 
 impl Net {
-    /// No hosts yet.
     pub fn new(links: Links) -> Net {
         Net {
             links,
@@ -254,29 +255,29 @@ impl Net {
         }
     }
 
-    /// Adds a host that is on.
+    /// Adds a host that is powered on.
     pub fn add_host(&mut self, name: &str) {
         self.links.add_host(name);
         self.hosts.push(name.into());
         self.host_on.push(true);
     }
 
-    /// Adds a process.
     pub fn add_proc(&mut self) {
         self.by_proc.push(Vec::new());
     }
 
-    /// Whether a host is on.
+    /// Returns true if a host is powered on.
     pub fn host_is_on(&self, host: u32) -> bool {
         self.host_on[host as usize]
     }
 
-    /// Turns a host on or off. What its processes leave behind is told by [`Net::process_left`].
+    /// Powers a host on or off. The connections of its processes are handled separately, by
+    /// `Net::process_exited`.
     pub fn set_host_on(&mut self, host: u32, on: bool) {
         self.host_on[host as usize] = on;
     }
 
-    /// From now on a host can (or cannot) find another by its name. Connections that stand do not mind.
+    /// Sets whether host `at` can resolve the name of host `of`. Established connections are not affected.
     pub fn set_resolved(&mut self, at: u32, of: u32, resolved: bool) {
         if resolved {
             self.unresolved.remove(&(at, of));
@@ -285,32 +286,32 @@ impl Net {
         }
     }
 
-    /// Every name can be resolved by everybody.
+    /// Ends all name resolution failures.
     pub fn resolve_all(&mut self) {
         self.unresolved.clear();
     }
 
-    /// A process listens from now on.
+    /// Adds a listening socket.
     pub fn listen(&mut self, listening: Listening) {
         self.listening.push(listening);
     }
 
-    /// From now on a port of a host's `localhost` leads elsewhere, unless it is taken.
+    /// Forwards a port on a host's `localhost`, unless it is already forwarded.
     pub fn publish(&mut self, at: Port, to: Port) {
         self.published.entry(at).or_insert(to);
     }
 
-    /// A process listens no more. Its connections stay.
+    /// Removes a process's listening sockets. Its connections stay open.
     pub fn stop_listening(&mut self, proc: u32) {
         self.listening.retain(|l| l.proc != proc);
     }
 
-    /// How many connections exist, in any state.
+    /// Returns the number of connections, in any state.
     pub fn connections(&self) -> usize {
         self.conns.len() - self.free.len()
     }
 
-    /// The host that a name means to somebody on `at`, if it can be resolved there now.
+    /// Resolves a host name as seen from host `at`.
     pub fn resolve(&self, at: u32, name: &str) -> Option<u32> {
         if is_localhost(name) {
             return Some(at);
@@ -322,8 +323,8 @@ impl Net {
     #[inline]
     fn find(&self, proc: u32, id: ConnId) -> Option<EndRef> {
         let conns = &self.by_proc[proc as usize];
-        // Ids are counted up, so a connection lies at most as far before the last one as their ids are apart, and
-        // exactly there unless one between them has ended.
+        // Ids are consecutive, so the distance from the last id gives the exact index unless a connection in
+        // between has been closed.
         let behind = conns.last()?.0.0.wrapping_sub(id.0);
         let guess = (conns.len() - 1).wrapping_sub(behind as usize);
         let at = match conns.get(guess) {
@@ -334,13 +335,13 @@ impl Net {
         Some(EndRef { packed, generation: self.conns[(packed >> 1) as usize].generation })
     }
 
-    /// The other end of a process's connection, whose it is, and the port that was connected to.
+    /// Returns the peer's end of a connection, the peer process, and the destination port.
     pub(super) fn across(&self, proc: u32, id: ConnId) -> Option<(EndRef, u32, u16)> {
         let end = self.find(proc, id)?.peer();
         Some((end, self.proc_at(end), self.conns[end.conn()].port))
     }
 
-    /// Whose end it is.
+    /// Returns the process that owns an end.
     pub(super) fn proc_at(&self, end: EndRef) -> u32 {
         self.conns[end.conn()].ends[end.side()].proc
     }
@@ -353,24 +354,25 @@ impl Net {
         }
     }
 
-    /// Gives an accepted connection the id by which its process knows it.
+    /// Assigns the process's connection id to an accepted connection.
     pub fn bind(&mut self, end: EndRef, id: ConnId) {
         let at = &mut self.conns[end.conn()].ends[end.side()];
         at.conn = id;
         at.state = State::Open;
         let conns = &mut self.by_proc[at.proc as usize];
-        let place = conns.binary_search_by_key(&id, |(id, _)| *id).expect_err("connection ids are new");
+        let place = conns.binary_search_by_key(&id, |(id, _)| *id).expect_err("a connection id is bound only once");
         conns.insert(place, (id, end.packed));
     }
 
-    /// The process takes no frames of this connection until [`Net::resume`].
+    /// Stops delivering a connection's frames until [`Net::resume`].
     pub fn pause(&mut self, proc: u32, id: ConnId) {
         if let Some(end) = self.find(proc, id) {
             self.conns[end.conn()].ends[end.side()].paused = true;
         }
     }
 
-    /// A frame that reached a process, if it may take it; one whose connection was paused meanwhile is kept here.
+    /// Returns the frame if it can be delivered. If its connection has been paused in the meantime, holds it
+    /// instead.
     #[inline]
     pub fn hold_back(&mut self, end: EndRef, frame: Rope) -> Option<Rope> {
         let conn = &mut self.conns[end.conn()];
@@ -382,7 +384,7 @@ impl Net {
         None
     }
 
-    /// Gives back what arrived while the connection was paused, in order.
+    /// Resumes a connection, and delivers in order what arrived while it was paused.
     pub fn resume(&mut self, proc: u32, id: ConnId, mut arrived: impl FnMut(Arrival)) {
         let Some(end) = self.find(proc, id) else { return };
         let at = &mut self.conns[end.conn()].ends[end.side()];
@@ -396,12 +398,13 @@ impl Net {
                     arrived(Arrival::Closed { conn: id, why: ConnError::Closed });
                     return;
                 }
-                Load::Hello | Load::Reset => unreachable!("never held"),
+                Load::Hello | Load::Reset => unreachable!("Hello and Reset are never held by a paused connection"),
             }
         }
     }
 
-    /// [`Net::due`] for a [`Kind::Arrive`], if it is a frame and nothing is in its way. `None`: nothing was done.
+    /// Fast path of [`Net::due`] for a [`Kind::Arrive`] of a frame that can be delivered. Returns `None`,
+    /// without any effect, if it does not apply.
     #[inline(always)]
     pub fn frame_due(&mut self, agenda: &mut Agenda, now: SimTime, a: u32, b: u32) -> Option<Delivery> {
         let sender = EndRef { packed: a, generation: b };
@@ -412,7 +415,7 @@ impl Net {
             return None;
         }
         let Load::Frame(_) = pipe.queue.front()?.load else { return None };
-        let Load::Frame(frame) = pipe.queue.pop_front()?.load else { unreachable!("just seen") };
+        let Load::Frame(frame) = pipe.queue.pop_front()?.load else { unreachable!("the head was matched as a frame above") };
         let delivery =
             Delivery { proc: to.proc, incarnation: to.incarnation, conn: to.conn, end: sender.peer(), frame };
         pipe.armed = false;
@@ -422,7 +425,8 @@ impl Net {
         Some(delivery)
     }
 
-    /// Something that this module put into the agenda is due. `Some`: a process hears of it.
+    /// Handles a network event that is due. Returns the process, incarnation and notification to deliver, if
+    /// any.
     #[inline]
     pub fn due(
         &mut self,
@@ -464,7 +468,7 @@ impl Net {
             self.stall(agenda, now, sender);
             return None;
         }
-        let packet = conn.pipes[side].queue.pop_front().expect("an armed direction has a head");
+        let packet = conn.pipes[side].queue.pop_front().expect("an armed direction has a packet in flight");
         let arrival = self.received(agenda, now, sender, packet.load);
         if self.conns[sender.conn()].generation == sender.generation {
             self.arm(agenda, now, sender);
@@ -512,7 +516,7 @@ impl Net {
         Some((proc, incarnation, arrival))
     }
 
-    /// The pairs of hosts between which there is a connection, the lower host first.
+    /// Returns the pairs of hosts that have a connection, with the lower host first.
     pub fn connected(&self) -> SortedSet<(u32, u32)> {
         let hosts = self.conns.iter().map(|conn| [0, 1].map(|side| conn.ends[side].host));
         hosts.map(|[a, b]| (a.min(b), a.max(b))).collect()

@@ -1,4 +1,4 @@
-//! What did not get through: frames and acknowledgements are tried again until the sender gives up.
+//! Retransmission of blocked frames and acknowledgements, until the sender gives up.
 
 use wire::drive::{ConnError, Nanos};
 
@@ -8,7 +8,7 @@ use super::super::time::SimTime;
 use super::{Arrival, EndRef, Net, Stall, State, WINDOW};
 
 impl Net {
-    /// A process took a frame of so many bytes: its peer may send more.
+    /// Acknowledges a frame of `len` bytes that a process has taken, which lets its peer send more.
     #[inline(always)]
     pub fn taken(&mut self, agenda: &mut Agenda, now: SimTime, end: EndRef, len: usize) {
         let conn = &mut self.conns[end.conn()];
@@ -44,7 +44,8 @@ impl Net {
         }
     }
 
-    /// Nothing gets through: what cannot be sent again is gone, the rest waits for its timer.
+    /// Stalls a blocked direction until its retransmission timer fires. If the sender is gone, its data is
+    /// dropped instead.
     pub(super) fn stall(&mut self, agenda: &mut Agenda, now: SimTime, sender: EndRef) {
         let conn = &mut self.conns[sender.conn()];
         let side = sender.side();
@@ -97,7 +98,8 @@ impl Net {
         None
     }
 
-    /// Acknowledgements came back, or are tried again.
+    /// Handles returning acknowledgements by sending from the backlog, or retries them if they are still
+    /// blocked.
     pub(super) fn drain(
         &mut self,
         agenda: &mut Agenda,
@@ -135,7 +137,7 @@ impl Net {
                 break;
             }
             pipe.backlog_bytes -= len;
-            let next = pipe.backlog.pop_front().expect("it has a front");
+            let next = pipe.backlog.pop_front().expect("the front of the backlog was checked above");
             self.transmit(agenda, now, sender, next);
             moved = true;
         }

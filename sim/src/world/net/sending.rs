@@ -1,4 +1,4 @@
-//! From a sender's bytes to frames on their way, within the window.
+//! Splits a sender's bytes into frames and transmits them within the window.
 
 use wire::Rope;
 use wire::drive::ConnId;
@@ -8,7 +8,8 @@ use super::super::time::SimTime;
 use super::{Conn, EndRef, Links, Load, Net, Packet, Pipe, WINDOW};
 
 impl Net {
-    /// Hands a frame, prefix included, to the network. `Some`: it did not fit; so many bytes wait.
+    /// Sends a frame, including its size prefix. If it does not fit into the window, returns the number of
+    /// bytes that are queued.
     #[inline(always)]
     pub fn send(
         &mut self,
@@ -23,7 +24,7 @@ impl Net {
         let side = end.side();
         let limit = conn.ends[1 - side].frame_limit;
         let pipe = &mut conn.pipes[side];
-        // Processes of Kafka write the prefix and what follows it at once.
+        // Fast path: Kafka processes write the size prefix and the whole frame at once.
         if let Some(prefix) = frame.head().first_chunk()
             && pipe.partial.is_empty()
         {
@@ -40,7 +41,7 @@ impl Net {
         self.send_stream(agenda, now, end, frame)
     }
 
-    /// The way for bytes that are not exactly one frame: puts frames together as a receiver would.
+    /// General path for bytes that are not exactly one frame: reassembles frames as a receiver would.
     #[cold]
     #[inline(never)]
     fn send_stream(&mut self, agenda: &mut Agenda, now: SimTime, end: EndRef, bytes: Rope) -> Option<usize> {
@@ -104,7 +105,7 @@ impl Net {
 }
 
 impl Pipe {
-    /// Whether so many more bytes fit the window.
+    /// Returns true if `len` more bytes fit into the window.
     #[inline(always)]
     fn has_room(&self, len: usize) -> bool {
         self.backlog.is_empty() && (self.outstanding == 0 || self.outstanding + len <= WINDOW)

@@ -1,4 +1,4 @@
-//! How connections come about: requests that are sent again, refusals, and the process that accepts.
+//! Connection setup: SYN retransmission, refusal, and acceptance by the listening process.
 
 use std::collections::VecDeque;
 
@@ -14,7 +14,7 @@ const SYN_TIMEOUT: Nanos = Nanos::from_secs(1);
 const RESOLVER: Nanos = Nanos::from_micros(200);
 
 impl Net {
-    /// Asks for a connection. The answer is an [`Arrival`].
+    /// Starts connecting. The result is delivered as an [`Arrival`].
     pub fn connect(
         &mut self,
         agenda: &mut Agenda,
@@ -41,7 +41,8 @@ impl Net {
         let ends = [end(proc, host, id), end(u32::MAX, target.unwrap_or(u32::MAX), ConnId(0))];
         let initiator = self.insert(ends, port);
         let conns = &mut self.by_proc[proc as usize];
-        // The id was taken when the process asked; it may have accepted others while it was busy.
+        // The id was allocated when the process requested the connection. It may have accepted others since,
+        // while it was busy.
         let place = conns.binary_search_by_key(&id, |(id, _)| *id).expect_err("a connection id is used once");
         conns.insert(place, (id, initiator.packed));
         match target {
@@ -79,7 +80,8 @@ impl Net {
         agenda.push(now + retry, Kind::SynRetry, initiator.packed, initiator.generation);
     }
 
-    /// A connection reaches the process that listened when it was asked for, if that still lives.
+    /// Delivers a new connection to the process that was listening when the SYN arrived, if that incarnation
+    /// is still listening.
     pub(super) fn hello(
         &mut self,
         agenda: &mut Agenda,

@@ -1,17 +1,19 @@
-//! madsim under the world: each process is a madsim node, and one plug-in hears of them.
+//! The madsim backend: each process is a madsim node, and a single plug-in forwards their lifecycle to the
+//! world.
 //!
-//! What that guards against, each seen in madsim 0.2.34:
+//! The design avoids these pitfalls, all observed in madsim 0.2.34:
 //!
-//! - `restart` alone resets no plug-in: a start kills first, always.
-//! - A new incarnation may boot before the old one's future is dropped: processes are told apart by incarnation, and
-//!   nothing happens in any `Drop` (which might also deadlock under the executor's lock).
-//! - Several plug-ins are reset in hash order: there is one.
-//! - An idle extra task shifts later time stamps: there is none beside the world's, but the bodies of the madsim nodes,
-//!   which wait for ever; the world's time does not come from madsim.
-//! - A timer cannot be cancelled: nothing holds one.
+//! - `restart` alone does not reset plug-ins, so a start always kills first.
+//! - A new incarnation may boot before the old one's future is dropped. Processes are therefore distinguished
+//!   by incarnation, and no `Drop` does any work (which could also deadlock under the executor's lock).
+//! - Multiple plug-ins are reset in hash order, so there is only one.
+//! - An extra idle task shifts later timestamps. The only tasks are the world's and the bodies of the madsim
+//!   nodes, which wait forever, and the world's time does not come from madsim.
+//! - A timer cannot be cancelled, so none is used.
 //!
-//! While a lifecycle verb goes through the runtime, the plug-in has the world; after a start, the world's task yields
-//! until the process is executed. At all other times the task owns it, and no lock is taken.
+//! While a lifecycle verb passes through the runtime, the plug-in owns the world. After a start, the world's
+//! task yields until the process has been executed. At all other times the task owns the world and takes no
+//! lock.
 
 use std::future::pending;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -28,7 +30,6 @@ use super::super::net::Leaving;
 use super::super::process::ProcId;
 use super::{Bodies, Stage};
 
-/// The one plug-in.
 #[derive(Default)]
 struct Plugin {
     shared: Mutex<Shared>,
@@ -36,18 +37,18 @@ struct Plugin {
 
 #[derive(Default)]
 struct Shared {
-    /// While a lifecycle verb goes through the runtime.
+    /// Set only while a lifecycle verb passes through the runtime.
     world: Option<Box<World>>,
     procs: SortedMap<NodeId, ProcId>,
-    /// The process whose madsim node is being made.
+    /// The process whose madsim node is being created.
     making: Option<ProcId>,
-    /// How the next process leaves.
+    /// Exit kind of the next process that is reset.
     leaving: Option<Leaving>,
 }
 
 impl Plugin {
     fn shared(&self) -> MutexGuard<'_, Shared> {
-        self.shared.lock().expect("nobody panics while holding it")
+        self.shared.lock().expect("no code panics while holding the plug-in's lock")
     }
 
     fn executed(&self, proc: ProcId) {
@@ -57,7 +58,7 @@ impl Plugin {
 
     fn has_executed(&self, proc: ProcId) -> bool {
         let shared = self.shared();
-        let world = shared.world.as_ref().expect("it is lent");
+        let world = shared.world.as_ref().expect("the world is lent to the plug-in during a start");
         world.procs[proc.0 as usize].executed == world.incarnation(proc)
     }
 }
@@ -91,7 +92,7 @@ pub(super) struct Nodes {
     nodes: Vec<Option<NodeId>>,
 }
 
-/// Tells a story inside a runtime of its own.
+/// Runs `driver` in a new madsim runtime.
 pub(super) fn tell<T, F: AsyncFnOnce(&mut Stage) -> T>(world: World, story: F) -> (World, T) {
     let runtime = Runtime::with_seed_and_config(world.seed(), madsim::Config::default());
     runtime.add_simulator::<Plugin>();
@@ -105,7 +106,7 @@ pub(super) fn tell<T, F: AsyncFnOnce(&mut Stage) -> T>(world: World, story: F) -
 }
 
 impl Nodes {
-    /// Makes madsim nodes for what already runs in a world that was cloned.
+    /// Creates madsim nodes for the processes that are already running, as in a cloned world.
     async fn enter(world: &mut Option<Box<World>>) -> Nodes {
         let mut nodes = Nodes {
             handle: Handle::current(),
@@ -113,7 +114,7 @@ impl Nodes {
             plugin: madsim::plugin::simulator::<Plugin>(),
             nodes: Vec::new(),
         };
-        let present = world.as_ref().expect("nobody has it yet");
+        let present = world.as_ref().expect("the world has not been lent to the plug-in yet");
         let lives = |proc: &ProcId| present.must_run(*proc).is_ok();
         let living: Vec<(ProcId, bool)> =
             present.procs().filter(lives).map(|proc| (proc, present.is_paused(proc))).collect();
@@ -131,7 +132,7 @@ impl Nodes {
         nodes
     }
 
-    /// Executes a process that has begun.
+    /// Executes a process that the world has started.
     pub(super) async fn start(&mut self, world: &mut Option<Box<World>>, proc: ProcId) {
         self.lend(world);
         match self.find(proc) {
@@ -144,12 +145,12 @@ impl Nodes {
         self.take_back(world);
     }
 
-    /// Whether a process was ever started here.
+    /// Returns true if the process has a madsim node in this runtime.
     pub(super) fn knows(&self, proc: ProcId) -> bool {
         self.find(proc).is_some()
     }
 
-    /// Kills a process's node; the plug-in tells the world.
+    /// Kills a process's node. The plug-in then updates the world.
     pub(super) fn kill(&mut self, world: &mut Option<Box<World>>, proc: ProcId, how: Leaving) {
         let node = self.node(proc);
         self.plugin.shared().leaving = Some(how);
@@ -177,7 +178,7 @@ impl Nodes {
     fn make(&mut self, proc: ProcId) {
         self.plugin.shared().making = Some(proc);
         let plugin = self.plugin.clone();
-        let name = self.plugin.shared().world.as_ref().expect("it is lent").name(proc).to_string();
+        let name = self.plugin.shared().world.as_ref().expect("the world is lent to the plug-in while a node is created").name(proc).to_string();
         let node = self
             .handle
             .create_node()
@@ -197,8 +198,8 @@ impl Nodes {
         self.nodes[at] = Some(node.id());
     }
 
-    /// Lends the plug-in the world. madsim's clock, which only it reads, follows the world's: the executor moves it a
-    /// little each time it polls a task, so it may be ahead.
+    /// Lends the world to the plug-in, and advances madsim's clock to the world's time. Only madsim reads
+    /// that clock. It may already be ahead, since the executor advances it slightly on every poll.
     fn lend(&self, world: &mut Option<Box<World>>) {
         let now = world.as_ref().map_or(Duration::ZERO, |world| Duration::from_nanos(world.now().0));
         self.time.advance(now.saturating_sub(self.time.elapsed()));

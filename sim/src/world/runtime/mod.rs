@@ -1,10 +1,10 @@
-//! What a run's story is told with: the world, and the runtime that it lives in.
+//! A [`Simulation`] combines a world with the runtime that executes its processes.
 //!
-//! The world steps itself, so a runtime only executes, kills and pauses processes, and tells the world. There are two,
-//! with the same digests (`sim/tests/runtimes.rs`):
+//! The world steps itself, so a runtime only executes, kills and pauses processes, and reports this to the
+//! world. There are two runtimes, which give identical digests (`sim/tests/runtimes.rs`):
 //!
-//! - madsim, where its cfg is set (as it is in a checkout): each process is a madsim node (`madsim.rs`);
-//! - none at all, where it is not, and in a browser: a process is executed by saying so.
+//! - madsim, if its cfg is set (as it is in a checkout): each process is a madsim node (`madsim.rs`);
+//! - a plain one, otherwise and in a browser: lifecycle changes are applied to the world directly.
 
 #[cfg(madsim)]
 mod madsim;
@@ -24,18 +24,17 @@ use super::time::SimTime;
 use super::verbs::VerbError;
 use super::{ProcState, World};
 
-/// The harness itself stopped on an assertion (a process's own is [`WorldError::Assertion`]).
+/// A panic in the simulator itself. A panic in a simulated process is a [`WorldError::Assertion`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the simulator stopped on an assertion: {0}")]
 pub struct Crash(pub String);
 
-/// What executes the processes of a world.
+/// The runtime that executes the processes of a world.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Runtime {
-    /// madsim.
     #[cfg(madsim)]
     Madsim,
-    /// Nothing: the world is told at once.
+    /// No runtime: lifecycle changes are applied to the world directly.
     Plain,
 }
 
@@ -48,21 +47,21 @@ impl Default for Runtime {
     }
 }
 
-/// What a runtime keeps of the processes.
+/// Runtime-specific state of the processes.
 enum Bodies {
     #[cfg(madsim)]
     Madsim(madsim::Nodes),
     Plain,
 }
 
-/// A world and the runtime that it lives in: what a run's story is told with.
+/// A world together with its runtime. All lifecycle verbs go through this type.
 pub struct Stage {
-    /// Absent only while a lifecycle verb goes through the runtime.
+    /// `None` only while a lifecycle verb passes through the runtime.
     world: Option<Box<World>>,
     bodies: Bodies,
 }
 
-/// Drives a world in the runtime of this build, and gives it back with what the story returns.
+/// Runs `driver` on a world in this build's default runtime. Returns the world and the driver's result.
 pub fn run<T, F>(world: World, story: F) -> Result<(World, T), Crash>
 where
     T: Send + 'static,
@@ -71,7 +70,7 @@ where
     run_in(Runtime::default(), world, story)
 }
 
-/// The same in a runtime of one's choice.
+/// Like [`run`], but in the given runtime.
 pub fn run_in<T, F>(runtime: Runtime, world: World, story: F) -> Result<(World, T), Crash>
 where
     T: Send + 'static,
@@ -90,48 +89,47 @@ where
     })
 }
 
-/// Tells a story in which nothing ever has to be waited for.
+/// Runs `driver` without a runtime. Its future must complete on the first poll.
 fn tell<T, F: AsyncFnOnce(&mut Stage) -> T>(world: World, story: F) -> (World, T) {
     let mut stage = Stage { world: Some(Box::new(world)), bodies: Bodies::Plain };
     let told = pin!(story(&mut stage)).poll(&mut Context::from_waker(Waker::noop()));
     let Poll::Ready(told) = told else {
-        unreachable!("a story waits for nothing but the verbs of its stage")
+        unreachable!("a driver awaits only the verbs of its simulation, which complete immediately")
     };
     (stage.into_world(), told)
 }
 
-/// A run has a thread of its own: its stack is as large as it needs, and madsim wants a fresh one.
+/// Runs `body` on a new thread, because a run needs a large stack and madsim needs a fresh thread.
 #[cfg(not(target_family = "wasm"))]
 fn on_a_large_stack<T: Send + 'static>(
     body: impl FnOnce() -> Result<T, Crash> + Send + 'static,
 ) -> Result<T, Crash> {
     let thread = std::thread::Builder::new().name("world".into()).stack_size(16 << 20).spawn(body);
-    let thread = thread.map_err(|error| Crash(format!("no thread for the world: {error}")))?;
+    let thread = thread.map_err(|error| Crash(format!("cannot spawn the simulation thread: {error}")))?;
     thread.join().unwrap_or_else(|panic| Err(Crash(panic_text(&*panic))))
 }
 
-/// There are no threads in a browser; how large the stack is, the linker has decided.
+/// A browser has no threads, and the linker determines the stack size.
 #[cfg(target_family = "wasm")]
 fn on_a_large_stack<T>(body: impl FnOnce() -> Result<T, Crash>) -> Result<T, Crash> {
     body()
 }
 
 impl Stage {
-    /// The world.
     pub fn world(&self) -> &World {
-        self.world.as_ref().expect("the stage has the world between verbs")
+        self.world.as_ref().expect("the simulation owns the world between verbs")
     }
 
-    /// The world, for verbs that do not go through the runtime.
+    /// Returns the world, for verbs that do not go through the runtime.
     pub fn world_mut(&mut self) -> &mut World {
-        self.world.as_mut().expect("the stage has the world between verbs")
+        self.world.as_mut().expect("the simulation owns the world between verbs")
     }
 
     fn into_world(self) -> World {
-        *self.world.expect("the stage has the world between verbs")
+        *self.world.expect("the simulation owns the world between verbs")
     }
 
-    /// Takes the next thing that happens. `None`: nothing will ever happen by itself.
+    /// Processes the next event. Returns `None` if the event queue is empty.
     #[inline]
     pub fn step(&mut self) -> Result<Option<Step>, WorldError> {
         let world = self.world_mut();
@@ -142,8 +140,8 @@ impl Stage {
         step
     }
 
-    /// Lets things happen, up to and at `limit`, until one of them is told, or until one has happened at `look` or later.
-    /// So whoever looks then has missed nothing.
+    /// Processes events up to and including `limit`. Returns early once an event has been emitted, or after a
+    /// step at or after `poll_at`, so a caller that polls on return misses nothing.
     #[inline(always)]
     pub fn run_quietly(&mut self, limit: SimTime, look: SimTime) -> Result<(), WorldError> {
         loop {
@@ -158,7 +156,7 @@ impl Stage {
         }
     }
 
-    /// Lets time pass until `at`, with all that happens up to and at that instant.
+    /// Advances time to `at`, processing all events up to and including that instant.
     pub fn run_until(&mut self, at: SimTime) -> Result<(), WorldError> {
         while self.world().next_at().is_some_and(|next| next <= at) {
             self.step()?;
@@ -191,7 +189,7 @@ impl Stage {
         Ok(())
     }
 
-    /// SIGTERM: an orderly shutdown begins. It has ended when the process is down.
+    /// SIGTERM: starts an orderly shutdown, which is complete when the process is down.
     pub async fn stop(&mut self, proc: ProcId) -> Result<(), VerbError> {
         if self.world_mut().ask_to_stop(proc)? {
             self.end(proc, Leaving::Exit);
@@ -232,7 +230,7 @@ impl Stage {
         Ok(())
     }
 
-    /// A host loses its power, with all its processes.
+    /// Cuts the power of a host, which ends all its processes.
     pub async fn power_off(&mut self, host: u32, unsynced: Unsynced) -> Result<(), VerbError> {
         let living = self.world().living_on(host);
         if living.is_empty() {
@@ -254,7 +252,7 @@ impl Stage {
         }
     }
 
-    /// Ends a process; the runtime tells the world.
+    /// Ends a process through the runtime, which then updates the world.
     fn end(&mut self, proc: ProcId, how: Leaving) {
         match &mut self.bodies {
             #[cfg(madsim)]
@@ -263,11 +261,11 @@ impl Stage {
         }
     }
 
-    /// Tells the runtime of processes that ended by themselves.
+    /// Removes the processes that have exited by themselves from the runtime.
     #[cold]
     fn bury(&mut self) {
         for proc in std::mem::take(&mut self.world_mut().ended) {
-            // It may have been started again by now only through a verb, which tells the runtime itself.
+            // If the process is alive again, a verb has restarted it and has already updated the runtime.
             if !self.world().procs[proc.0 as usize].lives() {
                 self.end(proc, Leaving::Exit);
             }
@@ -280,7 +278,7 @@ thread_local! {
     static WHERE: RefCell<Option<String>> = const { RefCell::new(None) };
 }
 
-/// Assertions inside a world become part of its report instead of going to standard error.
+/// Installs a panic hook so that panics inside a world go into its report instead of to standard error.
 ///
 /// The hook of the host program still receives every panic outside a world. If the host sets a hook later, a run's
 /// assertions go to that one too, and its report lacks their location.
@@ -302,12 +300,12 @@ fn quiet_assertions() {
     });
 }
 
-/// What an assertion says, and where it stands.
+/// Returns a panic's message and source location.
 pub(super) fn panic_text(panic: &(dyn Any + Send)) -> String {
     let text = match (panic.downcast_ref::<&str>(), panic.downcast_ref::<String>()) {
         (Some(text), _) => (*text).to_owned(),
         (None, Some(text)) => text.clone(),
-        (None, None) => "a panic without words".to_owned(),
+        (None, None) => "a panic without a message".to_owned(),
     };
     match WHERE.take() {
         Some(at) => format!("{text} ({at})"),

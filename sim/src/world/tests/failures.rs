@@ -1,4 +1,4 @@
-//! A world that cannot go on says why.
+//! Tests of livelocks and panics, which stop the world with an error.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! The world as small state machines see it.
+//! Tests of the world, using small state machines as processes.
 
 mod failures;
 mod quiet;
@@ -30,13 +30,13 @@ fn frame(payload: &[u8]) -> Rope {
     Rope::from(bytes.freeze())
 }
 
-/// A server that answers each frame with its own bytes, counts, tells of it, and appends each frame to a file.
+/// A server that echoes each frame, records it, emits an event for it, and appends it to a file.
 #[derive(Clone, Default)]
 struct Echo {
     log: Vec<String>,
     frames: Vec<(u64, Bytes)>,
     file: Option<FileId>,
-    /// Takes frames of a connection only until so many have come; then it pauses the connection.
+    /// Pauses a connection after this many frames.
     pause_after: Option<usize>,
     resume_at: Option<u64>,
     paused: Option<ConnId>,
@@ -107,7 +107,8 @@ impl Machine for Echo {
     }
 }
 
-/// A client that connects (again, after `retry`) and sends a frame of `size` bytes every `every`.
+/// A client that connects, reconnects after `retry`, and sends a frame of `size` bytes at the interval
+/// `every`.
 #[derive(Clone)]
 struct Talker {
     to: Endpoint,
@@ -118,7 +119,7 @@ struct Talker {
     conn: Option<ConnId>,
     sent: u64,
     left: Vec<usize>,
-    /// When each frame was sent, and when it came back.
+    /// Send time and echo time of each frame.
     round_trips: Vec<(u64, u64)>,
     log: Vec<(u64, String)>,
     until: u64,
@@ -217,7 +218,7 @@ fn machine(
 
 const AT_ONCE: Between = Between::exactly(Nanos::ZERO);
 
-/// A server `s` and a client `c` that talks to it every 10 ms.
+/// Builds a world with a server `s` and a client `c` that sends to it every 10 ms.
 fn pair(seed: u64, echo: Echo, mut talks: Talker) -> (World, ProcId, ProcId) {
     let mut world = World::new(WorldSpec { seed, ..WorldSpec::default() });
     talks.to = Endpoint::new("s", 9092);
@@ -258,7 +259,7 @@ fn a_conversation_refused_until_the_server_listens() {
         assert!((SECOND * 3 / 10..SECOND * 8 / 10).contains(&started));
         for (sent, back) in &client.round_trips {
             let took = back - sent;
-            // Two latencies of 200 to 600 µs, 10 µs of work, and 2 × 100 bytes at 1 µs a KiB.
+            // Two latencies of 200 to 600 µs, 10 µs of work, and 2 × 100 bytes at 1 µs per KiB.
             assert!((410_000..=1_211_000).contains(&took), "{took}");
         }
         assert!(client.round_trips.len() as u64 + 1 >= client.sent && client.sent > 100);
@@ -389,7 +390,8 @@ fn a_dead_process_resets_and_a_dead_host_does_not() {
         stage.run_until(at(4)).unwrap();
         assert_eq!(words(&client(stage, c).log).last(), Some(&"connected"));
 
-        // A host without power says nothing; when it is back, it resets what it does not know.
+        // A host without power sends nothing. Once it is back, it resets the connections that it does not
+        // know.
         let log = client(stage, c).log.len();
         stage.power_off(stage.world().host("s").unwrap(), Unsynced::ByChance).await.unwrap();
         stage.run_until(at(10)).unwrap();
@@ -400,7 +402,7 @@ fn a_dead_process_resets_and_a_dead_host_does_not() {
         told.dedup();
         assert_eq!(told, ["connection reset by peer", "connection refused", "connected"]);
 
-        // A server that exits closes in an orderly way, after what it had sent.
+        // A server that exits closes its connections cleanly, after the data that it had sent.
         let log = client(stage, c).log.len();
         stage.stop(s).await.unwrap();
         stage.run_until(SimTime(30 * SECOND + SECOND / 20)).unwrap();
@@ -475,7 +477,7 @@ fn a_stopped_process_takes_nothing_until_it_goes_on() {
         stage.run_until(at(6)).unwrap();
         assert!(echo(stage, s).frames.len() as u64 + 1 >= client(stage, c).sent);
         assert_eq!(words(&client(stage, c).log).last(), Some(&"connected"));
-        // Paused while it starts: it runs only after it goes on.
+        // A process that is paused while it starts does not run until it is resumed.
         stage.kill(s).await.unwrap();
         stage.start(s).await.unwrap();
         stage.pause(s).await.unwrap();
@@ -570,7 +572,7 @@ fn bytes_that_are_no_frames_are_put_together_and_oversized_ones_refused() {
     .unwrap();
 }
 
-/// A story with something of everything, for digests.
+/// A sequence with every kind of fault, for the digest tests.
 async fn story(
     stage: &mut Stage,
     s: ProcId,
@@ -596,7 +598,7 @@ async fn story(
     (stage.world().digest(), clone)
 }
 
-/// The rest of the story, from its fifth second on.
+/// The rest of that sequence, from its fifth second on.
 async fn finish(stage: &mut Stage, s: ProcId, c: ProcId) {
     stage.resume(s).await.unwrap();
     stage.world_mut().heal_everything();

@@ -1,9 +1,9 @@
-//! Who looks only when something was told misses nothing.
+//! A caller that polls only when events are pending misses nothing.
 
 use super::*;
 
-/// What a conversation of two seconds tells, each with the time at which somebody hears of it who looks after every step, or
-/// (`quietly`) only when there is something to hear; and how often that is.
+/// Runs a two-second exchange, polling after every step or, if `on_demand` is set, only when events are
+/// pending. Returns each event with the time at which it was observed, and the number of polls.
 fn heard(quietly: bool) -> (Vec<(SimTime, Happened)>, u32) {
     let (world, s, c) = pair(3, Echo::default(), every_10ms());
     let told = run(world, async move |stage| {

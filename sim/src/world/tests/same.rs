@@ -1,8 +1,8 @@
-//! The same world gives the same digest.
+//! Determinism tests: identical worlds produce identical digests.
 
 use super::*;
 
-/// A server that also keeps a file, syncs it, and opens it again.
+/// A server that also writes a file, syncs it, and reopens it.
 #[derive(Clone)]
 struct Keeper(Echo);
 

@@ -1,9 +1,8 @@
-//! The assignors of the broker: `uniform` and `range`, as pure functions.
+//! The server-side assignors `uniform` and `range`, as pure functions.
 //!
-//! Follows Kafka's `UniformAssignor` and `RangeAssignor` (KIP-848). Both give every partition of every topic to exactly
-//! one of the members who subscribed to it, and prefer those who have it already. `uniform` evens out how many
-//! partitions members have over all topics, `range` topic by topic, in ranges. Racks play no part: Kafka 4.3's
-//! assignors don't look at them either.
+//! Follows Kafka's `UniformAssignor` and `RangeAssignor` (KIP-848). Both assign every partition to exactly
+//! one subscribed member, and prefer its current owner. `uniform` balances the partition count across all
+//! topics; `range` balances each topic, in ranges. Racks are ignored, as in Kafka 4.3.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -17,7 +16,7 @@ pub use crate::config::Assignor;
 pub type Partitions = SortedMap<Uuid, SortedSet<i32>>;
 
 impl Assignor {
-    /// What each member is to have.
+    /// Computes the target assignment of each member.
     pub fn assign(self, group: &GroupSpec<'_>) -> SortedMap<Arc<str>, Partitions> {
         match self {
             Assignor::Range => range(group),
@@ -27,21 +26,20 @@ impl Assignor {
     }
 }
 
-/// What an assignor is told of a member.
+/// An assignor's input for one member.
 #[derive(Clone, Debug)]
 pub struct MemberSpec {
-    /// The topics that it subscribed to and that exist.
+    /// Subscribed topics that exist.
     pub topics: Arc<SortedSet<Uuid>>,
-    /// What it was to have so far.
+    /// The previous target assignment.
     pub target: Arc<Partitions>,
 }
 
-/// What an assignor is told of a group.
+/// An assignor's input for a group.
 #[derive(Clone, Debug)]
 pub struct GroupSpec<'a> {
-    /// The members by id.
     pub members: SortedMap<Arc<str>, MemberSpec>,
-    /// How many partitions each topic has that somebody subscribed to.
+    /// Partition count of each subscribed topic.
     pub partitions: &'a SortedMap<Uuid, i32>,
 }
 
@@ -52,7 +50,7 @@ impl GroupSpec<'_> {
         subscriptions.all(|topics| first.is_none_or(|first| Arc::ptr_eq(first, topics) || first == topics))
     }
 
-    /// The partitions that nobody has.
+    /// Returns the partitions that are in no member's target.
     fn unassigned(&self) -> Vec<(Uuid, i32)> {
         let mut taken: SortedSet<(Uuid, i32)> = SortedSet::new();
         for member in self.members.values() {
@@ -68,14 +66,13 @@ impl GroupSpec<'_> {
             .collect()
     }
 
-    /// Whether a partition is there at all.
     fn exists(&self, topic: Uuid, partition: i32) -> bool {
         self.partitions.get(&topic).is_some_and(|count| partition < *count)
     }
 }
 
-/// Members who all subscribed to the same topics: each keeps of what it has as much as its share, and the rest goes
-/// to those who have less.
+/// Assigns a group whose members all subscribe to the same topics. Each member keeps its partitions up to its
+/// quota, and the rest go to members below their quota.
 fn uniform(group: &GroupSpec<'_>) -> SortedMap<Arc<str>, Partitions> {
     let Some(first) = group.members.values().next() else { return SortedMap::new() };
     let topics = &first.topics;
@@ -116,12 +113,12 @@ fn uniform(group: &GroupSpec<'_>) -> SortedMap<Arc<str>, Partitions> {
             target.entry(topic).or_default().insert(partition);
         }
     }
-    assert!(free.next().is_none(), "the shares of all members are all partitions");
+    assert!(free.next().is_none(), "the members' quotas must add up to all partitions");
     targets
 }
 
-/// Members who subscribed to different topics: everybody keeps what it has, the rest goes to whoever has least and may
-/// have it, and then partitions move as long as that makes the group more even.
+/// Assigns a group with different subscriptions. Each member keeps its partitions, the rest go to the least
+/// loaded subscriber, and then partitions move as long as that improves the balance.
 fn uniform_of_different(group: &GroupSpec<'_>) -> SortedMap<Arc<str>, Partitions> {
     let ids: Vec<&Arc<str>> = group.members.keys().collect();
     let mut subscribers: SortedMap<Uuid, Vec<usize>> = SortedMap::new();
@@ -141,7 +138,8 @@ fn uniform_of_different(group: &GroupSpec<'_>) -> SortedMap<Arc<str>, Partitions
             }
         }
     }
-    // Those whom few can have, or of which there are many for each, come first.
+    // Start with the topics that have the most partitions per subscriber, then those with the fewest
+    // subscribers.
     let mut order: Vec<(Uuid, i32)> = (group.partitions.iter())
         .filter(|(topic, _)| subscribers.contains_key(*topic))
         .flat_map(|(topic, count)| (0..*count).map(|p| (*topic, p)))
@@ -151,17 +149,17 @@ fn uniform_of_different(group: &GroupSpec<'_>) -> SortedMap<Arc<str>, Partitions
     for at in &order {
         if !owner.contains_key(at) {
             let least = subscribers[&at.0].iter().copied().min_by_key(|n| (load[*n], *n));
-            let least = least.expect("somebody subscribed to it");
+            let least = least.expect("every topic in the order has a subscriber");
             owner.insert(*at, least);
             load[least] += 1;
         }
     }
-    // Each move makes the sum of the squares of the loads smaller, so this ends.
+    // Terminates because each move reduces the sum of the squared loads.
     loop {
         let mut moved = false;
         for at in &order {
             let from = owner[at];
-            let to = subscribers[&at.0].iter().copied().min_by_key(|n| (load[*n], *n)).expect("as above");
+            let to = subscribers[&at.0].iter().copied().min_by_key(|n| (load[*n], *n)).expect("every topic in the order has a subscriber");
             if load[to] + 1 < load[from] {
                 owner.insert(*at, to);
                 load[to] += 1;
@@ -182,7 +180,7 @@ fn uniform_of_different(group: &GroupSpec<'_>) -> SortedMap<Arc<str>, Partitions
     targets
 }
 
-/// Topic by topic: each of its subscribers has as many of its partitions as the others, or one more.
+/// Assigns each topic separately, so that its subscribers' partition counts differ by at most one.
 fn range(group: &GroupSpec<'_>) -> SortedMap<Arc<str>, Partitions> {
     let mut targets: SortedMap<Arc<str>, Partitions> =
         group.members.keys().map(|id| (id.clone(), Partitions::new())).collect();
@@ -223,7 +221,7 @@ fn range(group: &GroupSpec<'_>) -> SortedMap<Arc<str>, Partitions> {
                 target.entry(*topic).or_default().extend(free.by_ref().take(room));
             }
         }
-        assert!(free.next().is_none(), "the shares of all subscribers are all partitions");
+        assert!(free.next().is_none(), "the subscribers' quotas must add up to all partitions");
     }
     targets
 }

@@ -1,9 +1,9 @@
-//! Members of the classic protocol in a group of the consumer protocol, and groups that become the one or the other.
+//! Classic-protocol members in a consumer-protocol group, and migration between the two group types.
 //!
-//! A group of the classic protocol becomes one of the consumer protocol when the first member joins by a heartbeat, and
-//! goes back when the last of these leaves (`group.consumer.migration.policy`). In between members of both protocols
-//! share one group: who speaks the classic one joins and asks for its assignment as ever, but the coordinator assigns.
-//! What a heartbeat tells others in its answer, `REBALANCE_IN_PROGRESS` tells these: join again.
+//! A classic group is upgraded when the first member joins with ConsumerGroupHeartbeat, and downgraded when
+//! the last such member leaves (`group.consumer.migration.policy`). In between, members of both protocols
+//! share the group: classic members send JoinGroup and SyncGroup as usual, but the coordinator computes the
+//! assignment. They learn of a new assignment through `REBALANCE_IN_PROGRESS`, which makes them rejoin.
 
 use alloc::borrow::Cow;
 use alloc::format;
@@ -42,7 +42,7 @@ use crate::net::RequestToken;
 /// The protocol type of consumers.
 const CONSUMER: &str = "consumer";
 
-/// A JoinGroup that waits for its records.
+/// A JoinGroup waiting for its records to be committed.
 #[derive(Clone, Debug)]
 pub struct Joined {
     token: RequestToken,
@@ -66,14 +66,14 @@ impl Joined {
     }
 }
 
-/// A SyncGroup that waits for what was written before.
+/// A SyncGroup waiting for earlier writes to be committed.
 #[derive(Clone, Debug)]
 pub struct Synced {
     token: RequestToken,
     member: Arc<str>,
 }
 
-/// A LeaveGroup that waits for its records.
+/// A LeaveGroup waiting for its records to be committed.
 #[derive(Clone, Debug)]
 pub struct Left {
     token: RequestToken,
@@ -172,7 +172,7 @@ fn owned_partitions(owned: &Owned) -> Partitions {
     owned.iter().map(|(topic, p)| (*topic, p.keys().copied().collect())).collect()
 }
 
-/// An assignment as members of the classic protocol read it, in the version in which the member spoke.
+/// Encodes an assignment for a classic member, in the version of its subscription.
 fn classic_assignment(image: &MetadataImage, classic: &ClassicPart, partitions: &Partitions) -> Bytes {
     let metadata = classic.protocols.first().map(|(_, metadata)| metadata.clone()).unwrap_or_default();
     let spoken = metadata.get(..2).map_or(0, |v| i16::from_be_bytes([v[0], v[1]]));
@@ -185,7 +185,7 @@ fn classic_assignment(image: &MetadataImage, classic: &ClassicPart, partitions: 
         assigned_partitions: partitions.iter().filter_map(of_topic).collect(),
         user_data: None,
     };
-    Bytes::from(encode_versioned(&assignment, version).expect("names of topics fit into an assignment"))
+    Bytes::from(encode_versioned(&assignment, version).expect("topic names are short enough to be encoded in an assignment"))
 }
 
 fn subscription(metadata: &[u8]) -> Option<ConsumerProtocolSubscription> {
@@ -194,9 +194,9 @@ fn subscription(metadata: &[u8]) -> Option<ConsumerProtocolSubscription> {
         .map(|(subscription, _)| subscription)
 }
 
-// --- from one kind to the other
+// --- upgrade and downgrade
 
-/// The members of a group that speak the classic protocol, each with its session timeout in milliseconds.
+/// Returns a group's classic members, each with its session timeout in milliseconds.
 pub(super) fn classic_sessions(group: &ConsumerGroup) -> Vec<(Arc<str>, i32)> {
     let session = |m: &Member| Some((m.id.clone(), m.classic.as_ref()?.session_timeout_ms));
     group.members.values().filter_map(session).collect()
@@ -208,7 +208,7 @@ fn policy_allows(cx: &Cx<'_, '_>, direction: &str) -> bool {
     policy.eq_ignore_ascii_case("bidirectional") || policy.eq_ignore_ascii_case(direction)
 }
 
-/// A group of the classic protocol as one of the consumer protocol, if it may become one.
+/// Converts a classic group into a consumer-protocol group, if that is allowed.
 pub(super) fn upgraded(cx: &Cx<'_, '_>, classic: &Classic) -> Result<ConsumerGroup, Refusal> {
     let limit = cx.ctx.config.static_number("group.consumer.max.size");
     let consumers = classic.protocol_type.as_deref() == Some(CONSUMER);
@@ -236,7 +236,7 @@ pub(super) fn upgraded(cx: &Cx<'_, '_>, classic: &Classic) -> Result<ConsumerGro
         let mut target = Partitions::new();
         for topic in &has.assigned_partitions {
             if let Some(id) = cx.image.topics.id_of(&topic.topic) {
-                // Whatever the leader said: nobody shares a partition.
+                // A partition gets one owner, even if the leader assigned it twice.
                 let free = topic.partitions.iter().filter(|p| !group.owners.contains_key(&(id, **p)));
                 target.entry(id).or_default().extend(free);
             }
@@ -265,7 +265,7 @@ pub(super) fn upgraded(cx: &Cx<'_, '_>, classic: &Classic) -> Result<ConsumerGro
     Ok(group)
 }
 
-/// A group of the consumer protocol becomes one of the classic protocol, without members that leave.
+/// Appends the records that downgrade a group to the classic protocol, omitting the `leaving` members.
 pub(super) fn push_downgrade(
     cx: &Cx<'_, '_>,
     group: &ConsumerGroup,
@@ -275,7 +275,7 @@ pub(super) fn push_downgrade(
 ) {
     push_group_gone(records, group);
     let stay = group.members.values().filter(|m| !leaving.contains(&m.id)).map(|m| (m, &m.id));
-    // Who takes a static member's place has what that was to have.
+    // A member that replaces a static member inherits its target.
     let all: Vec<(&Member, &Arc<str>)> = stay.chain(joining).collect();
     let parts = || all.iter().filter_map(|(m, target)| Some((*m, m.classic.as_ref()?, *target)));
     let mut known: SortedMap<&Arc<str>, usize> = SortedMap::new();
@@ -312,13 +312,13 @@ pub(super) fn push_downgrade(
     });
     let key = GroupKey::GroupMetadata(GroupMetadataKey { group: text(&group.id) });
     let (Ok(key), Ok(value)) = (key.encode(), value.encode(3)) else {
-        unreachable!("what came in a request fits into a record");
+        unreachable!("strings from a request are short enough to be encoded in a record");
     };
     records.push(&key, Some(&value));
 }
 
 impl GroupShard {
-    /// Whether a group becomes one of the classic protocol when members leave.
+    /// Returns true if the group is downgraded to the classic protocol when these members leave.
     pub(super) fn may_downgrade(&self, cx: &Cx<'_, '_>, group: &ConsumerGroup, leaving: &[Arc<str>]) -> bool {
         let stay = group.members.len().saturating_sub(leaving.len()) as i64;
         group.only_classic_without(leaving)
@@ -326,8 +326,7 @@ impl GroupShard {
             && stay <= cx.ctx.config.static_number("group.max.size")
     }
 
-    /// The group was one of the classic protocol until now: whoever it brings along has to be heard of in its session's
-    /// time.
+    /// Starts the session timers of the members of a group that was just upgraded.
     pub(super) fn begin_sessions(&mut self, cx: &Cx<'_, '_>, id: &Arc<str>, members: Vec<(Arc<str>, i32)>) {
         for (member, timeout_ms) in members {
             let until = cx.now() + millis(timeout_ms);
@@ -336,8 +335,8 @@ impl GroupShard {
         }
     }
 
-    /// The group is one of the classic protocol: its members share out anew, unless somebody just took the place of
-    /// another.
+    /// Completes a downgrade. The classic group rebalances, unless the downgrade came from replacing a static
+    /// member.
     pub(super) fn downgraded(
         &mut self,
         cx: &mut Cx<'_, '_>,
@@ -351,9 +350,10 @@ impl GroupShard {
         }
     }
 
-    // --- requests of the classic protocol
+    // --- classic protocol requests
 
-    /// JoinGroup (11) to a group of the consumer protocol that has members. `true` if there is none.
+    /// Handles JoinGroup (11) for a consumer-protocol group with members. Returns true if there is no such
+    /// group, so that the classic handler must take over.
     pub(in super::super) fn join_is_classic(
         &mut self,
         cx: &mut Cx<'_, '_>,
@@ -388,7 +388,7 @@ impl GroupShard {
         let member_id = id_of(cx, request);
         check_join(cx, group, &member_id, request)?;
         if unknown && sender.token.version >= 4 && request.group_instance_id.is_none() {
-            // Since version 4 who comes without an id gets one, and comes again with it.
+            // Since version 4, a member without an id is given one and must rejoin with it.
             respond_join_error(cx, sender.token, &member_id, ErrorCode::MEMBER_ID_REQUIRED);
             return Ok(());
         }
@@ -443,7 +443,7 @@ impl GroupShard {
         Ok(())
     }
 
-    /// SyncGroup (14) to a group of the consumer protocol. `true` if there is none.
+    /// Handles SyncGroup (14) for a consumer-protocol group. Returns true if there is no such group.
     pub(in super::super) fn sync_is_classic(
         &mut self,
         cx: &mut Cx<'_, '_>,
@@ -455,14 +455,15 @@ impl GroupShard {
         let instance = request.group_instance_id.as_deref();
         let checked =
             check_classic(group, &request.member_id, instance, request.generation_id).and_then(|member| {
-                let classic = member.classic.as_ref().expect("it was checked");
+                let classic = member.classic.as_ref().expect("check_classic returns only classic members");
                 let protocol = classic.protocols.first().map(|(name, _)| &**name).unwrap_or("");
-                if request.protocol_type.as_deref().is_some_and(|asked| asked != CONSUMER)
-                    || request.protocol_name.as_deref().is_some_and(|asked| asked != protocol)
+                if request.protocol_type.as_deref().is_some_and(|name| name != CONSUMER)
+                    || request.protocol_name.as_deref().is_some_and(|name| name != protocol)
                 {
                     return Err(ErrorCode::INCONSISTENT_GROUP_PROTOCOL);
                 }
-                // Who has partitions to give up first gets what is left, and joins again then.
+                // A member with partitions to revoke first receives its reduced assignment, and rejoins
+                // afterwards.
                 let behind = group.target_epoch > member.epoch && member.state != MemberState::Unrevoked;
                 Ok((member.id.clone(), behind.then_some(member.rebalance_timeout_ms)))
             });
@@ -482,7 +483,8 @@ impl GroupShard {
         false
     }
 
-    /// Heartbeat (12) to a group of the consumer protocol: its answer, `None` if there is no such group.
+    /// Handles Heartbeat (12) for a consumer-protocol group. Returns the error code, or `None` if there is no
+    /// such group.
     pub(in super::super) fn consumer_classic_heartbeat(
         &mut self,
         cx: &mut Cx<'_, '_>,
@@ -495,7 +497,7 @@ impl GroupShard {
             Ok(member) => member,
             Err(error) => return Some(error),
         };
-        let classic = member.classic.as_ref().expect("it was checked");
+        let classic = member.classic.as_ref().expect("check_classic returns only classic members");
         let waits = || {
             (group.target(&member.id).iter()).any(|(topic, partitions)| {
                 let others =
@@ -527,7 +529,7 @@ impl GroupShard {
         self.consumer.arm(group, until);
     }
 
-    /// LeaveGroup (13) to a group of the consumer protocol. `true` if there is none.
+    /// Handles LeaveGroup (13) for a consumer-protocol group. Returns true if there is no such group.
     pub(in super::super) fn leave_is_classic(
         &mut self,
         cx: &mut Cx<'_, '_>,
@@ -571,7 +573,7 @@ impl GroupShard {
     }
 }
 
-/// Why a static member is not a member any more.
+/// Reason reported when a static member is replaced.
 const TOOK_ITS_PLACE: &str = "another one with its instance id took its place";
 
 fn check_join(
@@ -599,7 +601,7 @@ fn check_join(
     Ok(())
 }
 
-/// The member as its JoinGroup says.
+/// Returns the member updated from its JoinGroup request.
 fn as_asked(
     before: Option<&Member>,
     id: &Arc<str>,
@@ -634,7 +636,7 @@ fn as_asked(
     member
 }
 
-/// What a subscription says that its member has.
+/// Returns the owned partitions that a subscription reports.
 fn reported(image: &MetadataImage, asked: &ConsumerProtocolSubscription) -> Partitions {
     let mut all = Partitions::new();
     for topic in &asked.owned_partitions {
@@ -645,7 +647,7 @@ fn reported(image: &MetadataImage, asked: &ConsumerProtocolSubscription) -> Part
     all
 }
 
-/// A member that speaks the classic protocol, in the generation that it takes for the present one.
+/// Looks up a classic member and checks that `generation` is its epoch.
 fn check_classic<'g>(
     group: &'g ConsumerGroup,
     member: &str,
@@ -666,7 +668,7 @@ fn check_classic<'g>(
     Ok(known)
 }
 
-/// The id of the member that joins: drawn if it has none yet.
+/// Returns the id of a joining member, generating a random one if it has none.
 fn id_of(cx: &mut Cx<'_, '_>, request: &JoinGroupRequest<'_>) -> Arc<str> {
     if !request.member_id.is_empty() {
         return Arc::from(&*request.member_id);

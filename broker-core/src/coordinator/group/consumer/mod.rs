@@ -1,12 +1,12 @@
-//! Groups of the consumer protocol (KIP-848): members tell by heartbeats what they subscribed to and what they have,
-//! and the coordinator decides who gets what.
+//! Consumer-protocol groups (KIP-848): members report their subscription and owned partitions in heartbeats,
+//! and the coordinator computes the assignment.
 //!
-//! [`state`] is what lies in the log, `heartbeat` what a heartbeat does to it, [`assignor`] and [`reconcile`] the two
-//! decisions as pure functions; `compat` lets members of the classic protocol take part, and turns groups from
-//! one kind into the other and back. Follows the consumer part of Kafka's `GroupMetadataManager`.
+//! [`state`] holds the persisted state and `heartbeat` updates it. [`assignor`] and [`reconcile`] are pure
+//! functions. `compat` supports classic members and migrates groups between the two types. Follows the
+//! consumer part of Kafka's `GroupMetadataManager`.
 //!
-//! What a call decides goes into the log as records; the state follows by replaying them. So at most one write of a
-//! group is made in one call.
+//! Each call produces records, and the state changes only by replaying them. One call therefore makes at most
+//! one write per group.
 
 pub mod assignor;
 mod compat;
@@ -44,7 +44,7 @@ use heartbeat::Answer;
 
 type Cx<'c, 'n> = ShardCx<'c, 'n, Later>;
 
-/// What waits for a write of a group of the consumer protocol.
+/// Continuation of a write to a consumer-protocol group.
 #[derive(Clone, Debug)]
 pub struct Pending {
     group: Arc<str>,
@@ -53,14 +53,14 @@ pub struct Pending {
     left: Vec<(Arc<str>, &'static str)>,
 }
 
-/// Whether the cluster has the consumer protocol, and the broker offers it.
+/// Returns true if the consumer protocol is enabled both in the cluster and on this broker.
 pub(super) fn is_enabled(config: &NodeConfig, image: &MetadataImage) -> bool {
     let protocols = config.node_value(Default::default(), "group.coordinator.rebalance.protocols");
     let offered = protocols.is_none_or(|protocols| protocols.split(',').any(|p| p.trim() == "consumer"));
     offered && image.features.level("group.version") >= 1
 }
 
-/// A setting of a group, or the broker's.
+/// Returns a group's setting, falling back to the broker's.
 fn group_setting(config: &NodeConfig, image: &MetadataImage, group: &str, name: &str) -> i64 {
     let own =
         image.configs.value(ResourceType::Group, group, name).and_then(|value| value.trim().parse().ok());
@@ -68,43 +68,40 @@ fn group_setting(config: &NodeConfig, image: &MetadataImage, group: &str, name: 
     own.unwrap_or_else(|| config.node_number(of_broker(), &format!("group.{name}")))
 }
 
-/// The session timeout of members.
 fn session_timeout(config: &NodeConfig, image: &MetadataImage, group: &str) -> Nanos {
     Nanos::from_millis(group_setting(config, image, group, "consumer.session.timeout.ms").max(1) as u64)
 }
 
-/// The assignors of the broker, the default one first.
+/// Returns the broker's assignors, the default first.
 fn assignors(config: &NodeConfig) -> Vec<Assignor> {
     let names = config.node_value(Default::default(), "group.consumer.assignors").unwrap_or("uniform,range");
     let known: Vec<Assignor> = names.split(',').filter_map(Assignor::configured).collect();
     if known.is_empty() { alloc::vec![Assignor::Uniform, Assignor::Range] } else { known }
 }
 
-/// The groups of the consumer protocol of a partition of `__consumer_offsets`.
+/// The consumer-protocol groups of one `__consumer_offsets` partition.
 #[derive(Clone, Debug, Default)]
 pub struct ConsumerGroups {
     groups: BTreeMap<Arc<str>, ConsumerGroup>,
-    /// Not later than the soonest deadline of all groups.
+    /// Lower bound on the earliest deadline of all groups.
     due: Option<Instant>,
 }
 
 impl ConsumerGroups {
-    /// A group.
     pub fn get(&self, group: &str) -> Option<&ConsumerGroup> {
         self.groups.get(group)
     }
 
-    /// All groups, ordered.
+    /// Iterates over the groups in id order.
     pub fn iter(&self) -> impl Iterator<Item = &ConsumerGroup> {
         self.groups.values()
     }
 
-    /// Whether nothing is here.
     pub fn is_empty(&self) -> bool {
         self.groups.is_empty()
     }
 
-    /// Not later than when something is to be done.
+    /// Returns a lower bound on the next deadline.
     pub fn deadline(&self) -> Option<Instant> {
         self.due
     }
@@ -121,10 +118,10 @@ impl ConsumerGroups {
             let id: Arc<str> = Arc::from(group);
             self.groups.insert(id.clone(), ConsumerGroup::new(id));
         }
-        self.groups.get_mut(group).expect("it was just made")
+        self.groups.get_mut(group).expect("the group was inserted above")
     }
 
-    /// Replays a record; false if it is not one of these groups.
+    /// Replays a record. Returns false if it does not belong to a consumer-protocol group.
     pub fn replay(&mut self, key: &GroupKey, value: Option<&GroupValue>) -> bool {
         macro_rules! value_of {
             ($kind:ident) => {
@@ -143,7 +140,7 @@ impl ConsumerGroups {
                     (group.epoch, group.metadata_hash) = (value.epoch, value.metadata_hash);
                 }
             },
-            // Written by Kafka before 4.1; the hash stands for it since.
+            // Written by Kafka before 4.1, and replaced by the metadata hash since.
             GroupKey::ConsumerGroupPartitionMetadata(_) => {}
             GroupKey::ConsumerGroupMemberMetadata(key) => {
                 let value = value_of!(ConsumerGroupMemberMetadata);
@@ -185,14 +182,14 @@ impl ConsumerGroups {
         if create { Some(self.get_or_create(group)) } else { self.groups.get_mut(group) }
     }
 
-    /// All is replayed: members have their session's time from now on.
+    /// Starts all members' session timers once loading is complete.
     pub fn loaded(&mut self, cx: &mut Cx<'_, '_>) {
         let now = cx.now();
         for group in self.groups.values_mut() {
             let session = session_timeout(cx.ctx.config, cx.image, &group.id);
             for member in group.members.values() {
-                // Who speaks the classic protocol has the group's time, too, until it is heard of; and a static member that
-                // left for a while has to come back in it.
+                // Classic members also get the group's session timeout until they make contact, and a static
+                // member that left temporarily must return within it.
                 group.soft.sessions.insert(member.id.clone(), now + session);
                 if member.state == state::MemberState::Unrevoked {
                     let until = now + Nanos::from_millis(member.rebalance_timeout_ms.max(0) as u64);
@@ -210,7 +207,8 @@ impl ConsumerGroups {
         self.due = self.groups.values().filter_map(|group| group.soft.due).min();
     }
 
-    /// Topics were made, deleted or changed: with its next heartbeat a group looks whether these are its own.
+    /// Marks all groups stale after a topic change, so that their next heartbeat checks their subscribed
+    /// topics.
     pub fn topics_changed(&mut self) {
         for group in self.groups.values_mut() {
             group.soft.stale = true;
@@ -235,12 +233,12 @@ fn replay_regex(
 }
 
 impl GroupShard {
-    /// Writes what was decided about a group; `pending` goes on when it is committed.
+    /// Writes a group's records. `pending` completes when they are committed.
     fn write_consumer(&mut self, cx: &mut Cx<'_, '_>, records: Records, pending: Pending) {
         cx.write(records, Later::Consumer(Box::new(pending)));
     }
 
-    /// What was decided about a group is committed, or was refused.
+    /// Completes a write that was committed or has failed.
     pub(super) fn consumer_stored(
         &mut self,
         cx: &mut Cx<'_, '_>,
@@ -286,7 +284,8 @@ impl GroupShard {
         }
     }
 
-    /// A write failed: who was to be removed by it is still there, and a group that was to be made by it is not.
+    /// Repairs the timers after a failed write: members that it would have removed remain, and a group that
+    /// it would have created does not exist.
     fn keep_watching(&mut self, cx: &mut Cx<'_, '_>, id: &Arc<str>) {
         let Some(group) = self.consumer.groups.get_mut(id) else { return };
         if group.epoch == 0 && group.members.is_empty() {
@@ -303,7 +302,7 @@ impl GroupShard {
         self.consumer.arm(id, until);
     }
 
-    /// Ends what has lasted too long.
+    /// Fences the members whose timers have expired.
     pub(super) fn consumer_on_timer(&mut self, cx: &mut Cx<'_, '_>) {
         let now = cx.now();
         let due: Vec<Arc<str>> = (self.consumer.groups.values())
@@ -311,7 +310,7 @@ impl GroupShard {
             .map(|group| group.id.clone())
             .collect();
         for id in due {
-            let group = self.consumer.groups.get_mut(&id).expect("it was just seen");
+            let group = self.consumer.groups.get_mut(&id).expect("the id was collected from the groups above");
             let late = take_late(group, now);
             if !late.is_empty() {
                 self.fence(cx, &id, late, Answer::Nobody);
@@ -324,7 +323,7 @@ impl GroupShard {
     }
 }
 
-/// The members whose time is up, and why; their timers end.
+/// Removes the expired timers and returns their members, each with the reason.
 fn take_late(group: &mut ConsumerGroup, now: Instant) -> Vec<(Arc<str>, &'static str)> {
     let mut late: SortedMap<Arc<str>, &'static str> = SortedMap::new();
     let members = &group.members;
@@ -349,7 +348,7 @@ fn take_late(group: &mut ConsumerGroup, now: Instant) -> Vec<(Arc<str>, &'static
     late.into_iter().collect()
 }
 
-/// Partitions by their topics' names; those of topics that are gone are left out.
+/// Resolves topic ids to names, omitting deleted topics.
 fn named(image: &MetadataImage, owned: &Owned) -> Vec<TopicPartition> {
     let of_topic = |(id, partitions): (&Uuid, &SortedMap<i32, i32>)| {
         let name = image.topics.topic(*id).map(|topic| topic.name.clone());
@@ -360,7 +359,7 @@ fn named(image: &MetadataImage, owned: &Owned) -> Vec<TopicPartition> {
     owned.iter().flat_map(of_topic).collect()
 }
 
-/// What each member has and may use.
+/// Returns the partitions assigned to each member.
 pub(super) fn assignments(image: &MetadataImage, group: &ConsumerGroup) -> Vec<GroupAssignment> {
     let of_member = |m: &Member| GroupAssignment {
         member: m.id.clone(),
@@ -379,7 +378,7 @@ fn tell_assignments(cx: &mut Cx<'_, '_>, group: &ConsumerGroup) {
     });
 }
 
-/// The assignor that most members want, else the broker's first.
+/// Returns the assignor that most members prefer, or the broker's default.
 fn preferred<'m>(config: &NodeConfig, members: impl Iterator<Item = &'m Member>) -> Assignor {
     let mut votes: SortedMap<&Arc<str>, usize> = SortedMap::new();
     for member in members {
@@ -393,7 +392,7 @@ fn preferred<'m>(config: &NodeConfig, members: impl Iterator<Item = &'m Member>)
     winner.unwrap_or_else(|| assignors(config)[0])
 }
 
-/// The answer of ConsumerGroupDescribe for one group.
+/// Builds one group's entry of a ConsumerGroupDescribe response.
 pub(super) fn describe<'s>(
     config: &NodeConfig,
     image: &'s MetadataImage,
@@ -439,10 +438,10 @@ pub(super) fn describe<'s>(
 }
 
 impl ConsumerGroup {
-    /// Whether offsets may be committed by whoever asks so.
+    /// Checks whether this member may commit offsets in this epoch.
     ///
-    /// A member whose epoch is behind, whichever protocol it speaks, may commit what it has had since then: the
-    /// coordinator moved it on, and it does not know yet. `partitions` are those of the commit.
+    /// A member of either protocol with an older epoch may commit the partitions that it has owned since that
+    /// epoch, because it has not learned of the bump yet. `partitions` are those in the commit.
     pub(super) fn check_commit(
         &self,
         (member, epoch): (&str, i32),
@@ -450,7 +449,7 @@ impl ConsumerGroup {
         version: i16,
         mut partitions: impl Iterator<Item = (Uuid, i32)>,
     ) -> Result<(), ErrorCode> {
-        // Who does not take part in the group's management may commit while nobody does.
+        // A client that does not use group management may commit while the group is empty.
         if epoch < 0 && (self.members.is_empty() || transactional && member.is_empty()) {
             return Ok(());
         }
@@ -464,13 +463,13 @@ impl ConsumerGroup {
         };
         match epoch == known.epoch || epoch < known.epoch && partitions.all(had_then) {
             true => Ok(()),
-            // Transactions know no error of their own for epochs.
+            // TxnOffsetCommit has no error code for a stale member epoch.
             false if transactional => Err(ErrorCode::ILLEGAL_GENERATION),
             false => Err(known.error_of_epoch()),
         }
     }
 
-    /// Whether offsets may be fetched by whoever asks so.
+    /// Checks whether this member may fetch offsets in this epoch.
     pub(super) fn check_fetch(&self, member: Option<&str>, epoch: i32) -> Result<(), ErrorCode> {
         if member.is_none() && epoch < 0 {
             return Ok(());
@@ -479,7 +478,7 @@ impl ConsumerGroup {
         if known.epoch == epoch { Ok(()) } else { Err(known.error_of_epoch()) }
     }
 
-    /// Tombstones for all of it.
+    /// Appends tombstones for the whole group.
     pub(super) fn push_gone(&self, records: &mut Records) {
         records::push_group_gone(records, self);
     }

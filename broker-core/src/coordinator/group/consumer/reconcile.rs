@@ -1,14 +1,14 @@
-//! One step of a member towards its target assignment, as a pure function.
+//! One reconciliation step of a member towards its target assignment, as a pure function.
 //!
-//! Follows Kafka's `CurrentAssignmentBuilder`. A member first gives up what is no longer meant for it, in its old
-//! epoch; then it moves to the epoch of the target and gets what is free; what another member has not given up yet it
-//! gets later, in the same epoch. So no partition is ever with two members:
+//! Follows Kafka's `CurrentAssignmentBuilder`. A member first revokes, in its old epoch, the partitions that
+//! are not in its target. Then it moves to the target epoch and gets the free partitions. Those that another
+//! member has not released yet follow later in the same epoch. A partition therefore never has two owners:
 //!
 //! 1. the target moves partition 0 from A to B, in epoch 2;
-//! 2. B asks: it goes to epoch 2 without partition 0, *unreleased partitions*;
-//! 3. A asks: it is told to give partition 0 up, *unrevoked partitions*, and stays in epoch 1;
-//! 4. A asks again, and does not name partition 0: it goes to epoch 2;
-//! 5. B asks: partition 0 is free, and B gets it.
+//! 2. B heartbeats: it moves to epoch 2 without partition 0 (*unreleased partitions*);
+//! 3. A heartbeats: it must revoke partition 0 (*unrevoked partitions*), and stays in epoch 1;
+//! 4. A heartbeats without partition 0: it moves to epoch 2;
+//! 5. B heartbeats: partition 0 is free, and B gets it.
 
 use wire::Uuid;
 use wire::sorted::{SortedMap, SortedSet};
@@ -19,23 +19,23 @@ use super::state::{Member, MemberState};
 /// Partitions by topic, each with the epoch in which the member got it.
 pub type Owned = SortedMap<Uuid, SortedMap<i32, i32>>;
 
-/// What a member is to become.
+/// The target that a member is reconciled with.
 pub struct Goal<'a> {
     /// The epoch of the target assignment.
     pub epoch: i32,
-    /// What the member is to have.
+    /// The member's target assignment.
     pub target: &'a Partitions,
-    /// The topics that it subscribed to now.
+    /// The member's currently subscribed topics.
     pub subscribed: &'a SortedSet<Uuid>,
-    /// What the member says that it has; `None` if it says nothing.
+    /// Partitions that the member reports as owned; `None` if it reports nothing.
     pub reported: Option<&'a Partitions>,
-    /// Whether nobody else has a partition.
+    /// Returns true if no other member owns the partition.
     pub is_free: &'a dyn Fn(Uuid, i32) -> bool,
 }
 
 impl Member {
-    /// The next step, or the member as it is if it must wait. Whether its target changed or its subscription did, its
-    /// assignment is brought in line.
+    /// Returns the member after its next step, or unchanged if it must wait. Handles changes of both the
+    /// target and the subscription.
     pub fn reconciled(&self, goal: &Goal<'_>) -> Member {
         match self.state {
             MemberState::Stable if self.epoch == goal.epoch => self.only_subscribed(goal),
@@ -44,7 +44,8 @@ impl Member {
         }
     }
 
-    /// Takes away what belongs to topics that the member is not subscribed to any more, before there is a new target.
+    /// Revokes the partitions of topics that the member no longer subscribes to, without waiting for a new
+    /// target.
     fn only_subscribed(&self, goal: &Goal<'_>) -> Member {
         if self.assigned.keys().all(|topic| goal.subscribed.contains(topic)) {
             return self.clone();
@@ -109,7 +110,8 @@ impl Member {
     }
 }
 
-/// Whether a member has, as far as it says, something of what it is to give up. Who says nothing may have it.
+/// Returns true if the member still reports a partition that it must revoke. A member that reports nothing is
+/// assumed to own them.
 fn still_has(reported: Option<&Partitions>, revoking: &Owned) -> bool {
     let Some(reported) = reported else { return true };
     (revoking.iter()).any(|(topic, partitions)| {

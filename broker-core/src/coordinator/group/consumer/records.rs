@@ -1,4 +1,4 @@
-//! The records of groups of the consumer protocol, in the formats and the order in which Kafka 4.3 writes them.
+//! Records of consumer-protocol groups, in the formats and order that Kafka 4.3 writes.
 
 use alloc::string::String;
 use alloc::sync::Arc;
@@ -20,8 +20,8 @@ fn text(text: &Arc<str>) -> String {
 }
 
 fn push(records: &mut Records, key: &GroupKey, value: Option<&GroupValue>) {
-    let key = key.encode().expect("what came in a request fits into a record");
-    let value = value.map(|value| value.encode(0).expect("what came in a request fits into a record"));
+    let key = key.encode().expect("strings from a request fit in a record key");
+    let value = value.map(|value| value.encode(0).expect("strings from a request fit in a record value"));
     records.push(&key, value.as_deref());
 }
 
@@ -61,7 +61,7 @@ fn regex_key(group: &str, regex: &str) -> GroupKey {
     GroupKey::ConsumerGroupRegularExpression(key)
 }
 
-/// What a member said of itself.
+/// Appends a member's metadata and subscription.
 pub fn push_member(records: &mut Records, group: &str, member: &Member) {
     let value = ConsumerGroupMemberMetadataValue {
         instance_id: member.instance.as_ref().map(text),
@@ -83,13 +83,13 @@ pub fn push_member(records: &mut Records, group: &str, member: &Member) {
     push(records, &member_key(group, &member.id), Some(&value));
 }
 
-/// The group epoch.
+/// Appends the group epoch and metadata hash.
 pub fn push_epoch(records: &mut Records, group: &str, epoch: i32, metadata_hash: i64) {
     let value = GroupValue::ConsumerGroupMetadata(ConsumerGroupMetadataValue { epoch, metadata_hash });
     push(records, &epoch_key(group), Some(&value));
 }
 
-/// What a member is to have.
+/// Appends a member's target assignment.
 pub fn push_target(records: &mut Records, group: &str, member: &str, target: &Partitions) {
     let of_topic = |(topic_id, partitions): (&wire::Uuid, &SortedSet<i32>)| TopicPartition {
         topic_id: *topic_id,
@@ -101,7 +101,7 @@ pub fn push_target(records: &mut Records, group: &str, member: &str, target: &Pa
     push(records, &target_key(group, member), Some(&value));
 }
 
-/// The group epoch of the target assignment.
+/// Appends the epoch of the target assignment.
 pub fn push_target_epoch(
     records: &mut Records,
     group: &str,
@@ -113,7 +113,7 @@ pub fn push_target_epoch(
     push(records, &target_epoch_key(group), Some(&value));
 }
 
-/// What a member has.
+/// Appends a member's current assignment.
 pub fn push_current(records: &mut Records, group: &str, member: &Member) {
     let all = |owned: &Owned| -> Vec<TopicPartitions> {
         (owned.iter())
@@ -135,7 +135,7 @@ pub fn push_current(records: &mut Records, group: &str, member: &Member) {
     push(records, &current_key(group, &member.id), Some(&value));
 }
 
-/// The topics of a regular expression.
+/// Appends the topics that a regular expression resolves to.
 pub fn push_regex(records: &mut Records, group: &str, regex: &str, resolved: &Resolved, now_ms: i64) {
     let value = ConsumerGroupRegularExpressionValue {
         topics: resolved.topics.iter().map(text).collect(),
@@ -146,19 +146,19 @@ pub fn push_regex(records: &mut Records, group: &str, regex: &str, resolved: &Re
     push(records, &regex_key(group, regex), Some(&value));
 }
 
-/// A regular expression that nobody has any more.
+/// Appends the tombstone of a regular expression that is no longer used.
 pub fn push_regex_gone(records: &mut Records, group: &str, regex: &str) {
     push(records, &regex_key(group, regex), None);
 }
 
-/// A member that is gone.
+/// Appends the tombstones of a member.
 pub fn push_member_gone(records: &mut Records, group: &str, member: &str) {
     push(records, &current_key(group, member), None);
     push(records, &target_key(group, member), None);
     push(records, &member_key(group, member), None);
 }
 
-/// A group that is gone, with all that belongs to it.
+/// Appends the tombstones of a group and everything in it.
 pub fn push_group_gone(records: &mut Records, group: &ConsumerGroup) {
     let id = &group.id;
     for member in group.members.keys() {
@@ -177,7 +177,7 @@ pub fn push_group_gone(records: &mut Records, group: &ConsumerGroup) {
     push(records, &epoch_key(id), None);
 }
 
-/// A whole group, as if it had always been one of the consumer protocol.
+/// Appends the complete state of a group, for an upgrade.
 pub fn push_group(records: &mut Records, group: &ConsumerGroup) {
     for member in group.members.values() {
         push_member(records, &group.id, member);
@@ -192,7 +192,7 @@ pub fn push_group(records: &mut Records, group: &ConsumerGroup) {
     }
 }
 
-/// A classic group that is gone.
+/// Appends the tombstone of a classic group.
 pub fn push_classic_gone(records: &mut Records, group: &str) {
     let key = GroupKey::GroupMetadata(GroupMetadataKey { group: String::from(group) });
     push(records, &key, None);

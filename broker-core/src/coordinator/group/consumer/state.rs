@@ -1,4 +1,4 @@
-//! The state of a group of the consumer protocol: what lies in the log, and what can be asked of it.
+//! Persisted state of a consumer-protocol group, and its queries.
 //!
 //! Follows Kafka's `ConsumerGroup`, `ConsumerGroupMember` and the replay methods of `GroupMetadataManager`.
 
@@ -19,27 +19,26 @@ use super::assignor::Partitions;
 use super::reconcile::Owned;
 use crate::metadata::MetadataImage;
 
-/// The epoch of a static member that left for a while.
+/// Member epoch of a static member that has left temporarily.
 pub const LEFT_FOR_A_WHILE: i32 = -2;
-/// The epoch of a member that leaves.
+/// Member epoch of a member that is leaving.
 pub const LEAVING: i32 = -1;
 
-/// Names of topics.
 pub type Names = Arc<SortedSet<Arc<str>>>;
 
-/// How far a member is on its way to its target.
+/// Reconciliation state of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MemberState {
-    /// It has what it is to have.
+    /// The member has its whole target assignment.
     Stable,
-    /// It has to give something up first.
+    /// The member must revoke partitions first.
     Unrevoked,
-    /// Others have not given up yet what it is to have.
+    /// Other members have not released some of its target partitions yet.
     Unreleased,
 }
 
 impl MemberState {
-    /// As records have it.
+    /// Returns the value stored in records.
     pub fn id(self) -> i8 {
         match self {
             MemberState::Stable => 0,
@@ -57,52 +56,44 @@ impl MemberState {
     }
 }
 
-/// What is known of a member that speaks the classic protocol.
+/// Additional state of a member that uses the classic protocol.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClassicPart {
-    /// How long it may be silent, in milliseconds.
     pub session_timeout_ms: i32,
-    /// The assignors that it knows, with its subscription in the form of each.
+    /// Supported assignors, each with the subscription in that assignor's format.
     pub protocols: Vec<(Arc<str>, Bytes)>,
 }
 
-/// A member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Member {
-    /// Its id.
     pub id: Arc<str>,
-    /// Its `group.instance.id`.
+    /// `group.instance.id`.
     pub instance: Option<Arc<str>>,
-    /// Its `client.rack`.
+    /// `client.rack`.
     pub rack: Option<Arc<str>>,
-    /// Its `client.id`.
     pub client_id: Arc<str>,
-    /// Its address, with a slash before it as Java writes it.
+    /// Client address, with a leading slash as Java formats it.
     pub client_host: Arc<str>,
-    /// The topics that it names.
+    /// Topics subscribed by name.
     pub topics: Names,
-    /// The regular expression of more topics; empty if there is none.
+    /// Subscribed regular expression; empty if there is none.
     pub regex: Arc<str>,
-    /// How long it may take to give partitions up, in milliseconds.
+    /// Maximum time to revoke partitions, in milliseconds.
     pub rebalance_timeout_ms: i32,
-    /// The assignor that it wants.
+    /// Preferred server-side assignor.
     pub assignor: Option<Arc<str>>,
-    /// Set if it speaks the classic protocol.
+    /// Set if the member uses the classic protocol.
     pub classic: Option<ClassicPart>,
-    /// Its epoch.
     pub epoch: i32,
-    /// The epoch before: its answer may have been lost.
+    /// Still accepted, because the response with the new epoch may have been lost.
     pub previous_epoch: i32,
-    /// How far it is.
     pub state: MemberState,
-    /// What it has.
     pub assigned: Owned,
-    /// What it has and is to give up.
+    /// Partitions that the member owns and must revoke.
     pub revoking: Owned,
 }
 
 impl Member {
-    /// A member of which nothing is known.
     pub fn new(id: Arc<str>) -> Member {
         Member {
             id,
@@ -123,12 +114,12 @@ impl Member {
         }
     }
 
-    /// Whether it has all that it is to have in this epoch.
+    /// Returns true if the member has its whole target assignment in `epoch`.
     pub fn is_reconciled_to(&self, epoch: i32) -> bool {
         self.state == MemberState::Stable && self.epoch == epoch
     }
 
-    /// What a member is told that names another epoch: the protocols call it differently.
+    /// Returns the error for a request with the wrong epoch, which differs between the protocols.
     pub fn error_of_epoch(&self) -> ErrorCode {
         match self.classic {
             None => ErrorCode::STALE_MEMBER_EPOCH,
@@ -136,7 +127,7 @@ impl Member {
         }
     }
 
-    /// Whether what is written down of it beside its assignment is the same.
+    /// Returns true if the persisted fields other than the assignment are equal.
     pub fn same_metadata(&self, other: &Member) -> bool {
         self.instance == other.instance
             && self.rack == other.rack
@@ -149,7 +140,7 @@ impl Member {
             && self.classic == other.classic
     }
 
-    /// Whether its assignment is the same, with all that belongs to it.
+    /// Returns true if the assignment, epochs and state are equal.
     pub fn same_assignment(&self, other: &Member) -> bool {
         self.epoch == other.epoch
             && self.previous_epoch == other.previous_epoch
@@ -158,7 +149,7 @@ impl Member {
             && self.revoking == other.revoking
     }
 
-    /// Whether its epoch allows what it asks for; with `0` it joins (again).
+    /// Validates the epoch in a request. Epoch 0 means joining or rejoining.
     pub fn check_epoch(&self, epoch: i32, reported: Option<&Partitions>) -> Result<(), Refusal> {
         let fenced = |how: &str| {
             let known = self.epoch;
@@ -176,7 +167,7 @@ impl Member {
         if epoch == 0 || epoch == self.epoch {
             return Ok(());
         }
-        // The answer with the new epoch may have been lost.
+        // The response with the new epoch may have been lost.
         let has_no_more = |reported: &Partitions| {
             (reported.iter()).all(|(topic, partitions)| {
                 let assigned = self.assigned.get(topic);
@@ -190,66 +181,62 @@ impl Member {
     }
 }
 
-/// Why a request is refused.
+/// Kafka's error code and message for a rejected request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refusal {
-    /// Kafka's error.
     pub error: ErrorCode,
-    /// Kafka's words.
     pub message: alloc::string::String,
 }
 
 impl Refusal {
-    /// A refusal with words of its own.
     pub fn new(error: ErrorCode, message: impl Into<alloc::string::String>) -> Refusal {
         Refusal { error, message: message.into() }
     }
 }
 
-/// The topics that a regular expression names.
+/// The topics that a regular expression matches.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Resolved {
-    /// Their names.
     pub topics: Names,
-    /// The offset of the metadata that was looked at.
+    /// Metadata offset at which the expression was resolved.
     pub version: i64,
 }
 
-/// What does not lie in the log: timers, and what was told of the group.
+/// Group state that is not persisted: timers, and the last emitted events.
 #[derive(Clone, Debug, Default)]
 pub struct Soft {
-    /// When members are removed unless they are heard of.
+    /// Session deadline of each member.
     pub sessions: SortedMap<Arc<str>, Instant>,
-    /// When members are removed unless they have given up what they are to give up in this epoch.
+    /// Member epoch and revocation deadline of each member that must revoke partitions.
     pub revocations: SortedMap<Arc<str>, (i32, Instant)>,
-    /// When members that speak the classic protocol are removed unless they join, or ask for their assignment.
+    /// Deadline by which each classic member must send JoinGroup.
     pub joins: SortedMap<Arc<str>, Instant>,
-    /// The same for SyncGroup.
+    /// Deadline by which each classic member must send SyncGroup.
     pub syncs: SortedMap<Arc<str>, Instant>,
     /// Topics may have changed since the metadata hash was computed.
     pub stale: bool,
-    /// Not later than the soonest of these.
+    /// Lower bound on the earliest of these deadlines.
     pub due: Option<Instant>,
-    /// The state that was told last.
+    /// Group state in the last emitted event.
     pub told_state: Option<&'static str>,
-    /// The version of assignments that was told last.
+    /// Assignment version in the last emitted event.
     pub told_version: u64,
 }
 
 impl Soft {
-    /// When something is to be done next, exactly.
+    /// Computes the exact next deadline.
     pub fn next_due(&self) -> Option<Instant> {
         let timers =
             [&self.sessions, &self.joins, &self.syncs].into_iter().flat_map(SortedMap::values).copied();
         timers.chain(self.revocations.values().map(|(_, at)| *at)).min()
     }
 
-    /// Something is to be done then.
+    /// Moves the deadline to `at` if that is earlier.
     pub fn arm(&mut self, at: Instant) {
         self.due = Some(self.due.map_or(at, |due| due.min(at)));
     }
 
-    /// A member is not waited for any more.
+    /// Cancels all timers of a member.
     pub fn forget(&mut self, member: &str) {
         self.sessions.remove(member);
         self.revocations.remove(member);
@@ -258,37 +245,33 @@ impl Soft {
     }
 }
 
-/// A group of the consumer protocol.
+/// A group that uses the consumer protocol.
 #[derive(Clone, Debug)]
 pub struct ConsumerGroup {
-    /// Its id.
     pub id: Arc<str>,
-    /// The group epoch: a new one whenever the target has to be computed anew.
+    /// Group epoch, bumped whenever the target must be recomputed.
     pub epoch: i32,
-    /// Of the topics that members subscribed to.
+    /// Hash of the subscribed topics' metadata.
     pub metadata_hash: i64,
-    /// By id.
     pub members: SortedMap<Arc<str>, Member>,
-    /// Members with a `group.instance.id`: their present member id.
+    /// Current member id of each `group.instance.id`.
     pub statics: SortedMap<Arc<str>, Arc<str>>,
     /// The group epoch of the target assignment.
     pub target_epoch: i32,
-    /// When it was computed, in milliseconds of wall clock; 0 if never.
+    /// Wall-clock time at which the target was computed, in milliseconds; 0 if never.
     pub target_ms: i64,
-    /// What each member is to have.
+    /// Target assignment of each member.
     pub targets: SortedMap<Arc<str>, Arc<Partitions>>,
-    /// Who has each partition, be it that the member is to give it up.
+    /// Owner of each partition, including partitions pending revocation.
     pub owners: SortedMap<(Uuid, i32), Arc<str>>,
-    /// The regular expressions of members.
+    /// Resolved regular expressions of the members.
     pub regexes: SortedMap<Arc<str>, Resolved>,
-    /// Counts the changes of what members have.
+    /// Incremented whenever a member's current assignment changes.
     pub version: u64,
-    /// Timers and the like.
     pub soft: Soft,
 }
 
 impl ConsumerGroup {
-    /// A group without members.
     pub fn new(id: Arc<str>) -> ConsumerGroup {
         ConsumerGroup {
             id,
@@ -306,9 +289,9 @@ impl ConsumerGroup {
         }
     }
 
-    // --- looking
+    // --- queries
 
-    /// Kafka's name of its state.
+    /// Returns Kafka's name of the group state.
     pub fn state(&self) -> &'static str {
         if self.members.is_empty() {
             "Empty"
@@ -321,13 +304,13 @@ impl ConsumerGroup {
         }
     }
 
-    /// The epoch that follows. Kafka begins with 2: the first epoch of a member must differ from those of a group that
-    /// was never assigned.
+    /// Returns the next group epoch. Kafka starts at 2, so that a member's first epoch differs from those of
+    /// a group that was never assigned.
     pub fn next_epoch(&self) -> i32 {
         self.epoch.max(1) + 1
     }
 
-    /// The member that a request names, as one who is known.
+    /// Looks up a member, failing with UNKNOWN_MEMBER_ID.
     pub fn member(&self, id: &str) -> Result<&Member, Refusal> {
         self.members.get(id).ok_or_else(|| {
             let message = alloc::format!("Member {id} is not a member of group {}.", self.id);
@@ -335,12 +318,12 @@ impl ConsumerGroup {
         })
     }
 
-    /// The member with a `group.instance.id`.
+    /// Looks up a member by `group.instance.id`.
     pub fn static_member(&self, instance: &str) -> Option<&Member> {
         self.members.get(self.statics.get(instance)?)
     }
 
-    /// The static member that a request names; refused unless it is the present one.
+    /// Looks up a static member, failing unless `id` is its current member id.
     pub fn present_static(&self, id: &str, instance: &str) -> Result<&Member, Refusal> {
         let member = self.static_member(instance).ok_or_else(|| {
             let message = alloc::format!("Instance id {instance} is unknown.");
@@ -356,12 +339,12 @@ impl ConsumerGroup {
         Ok(member)
     }
 
-    /// What a member is to have.
+    /// Returns a member's target assignment.
     pub fn target(&self, member: &str) -> Arc<Partitions> {
         self.targets.get(member).cloned().unwrap_or_default()
     }
 
-    /// The names of topics that a member subscribed to, those of its regular expression with them.
+    /// Returns the topics that a member subscribes to, by name or by regular expression.
     pub fn topics_of(&self, member: &Member) -> Names {
         match self.regexes.get(&member.regex).filter(|_| !member.regex.is_empty()) {
             None => member.topics.clone(),
@@ -370,7 +353,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// Whether a topic is one that members subscribed to.
+    /// Returns true if any member subscribes to `topic`.
     pub fn is_subscribed_to(&self, topic: &str) -> bool {
         self.members.values().any(|member| {
             let resolved = self.regexes.get(&member.regex).filter(|_| !member.regex.is_empty());
@@ -378,27 +361,27 @@ impl ConsumerGroup {
         })
     }
 
-    /// Whether all members but these speak the classic protocol, and there are any.
+    /// Returns true if members remain without `leaving`, and all of them use the classic protocol.
     pub fn only_classic_without(&self, leaving: &[Arc<str>]) -> bool {
         let mut others = self.members.values().filter(|m| !leaving.contains(&m.id)).peekable();
         others.peek().is_some() && others.all(|m| m.classic.is_some())
     }
 
-    /// Panics where what is known of the group contradicts itself, whatever its log holds.
+    /// Panics if the group's state is inconsistent, which no log content may cause.
     pub fn check_invariants(&self) {
         let id = &self.id;
         let is_member = |member: &Arc<str>| self.members.contains_key(member);
-        assert!(self.statics.values().all(is_member), "{id}: an instance stands for a member");
+        assert!(self.statics.values().all(is_member), "{id}: every instance id must map to a member");
         let had = |member: &Member| -> usize {
             member.assigned.values().chain(member.revoking.values()).map(SortedMap::len).sum()
         };
         let had: usize = self.members.values().map(had).sum();
-        assert!(self.owners.len() <= had, "{id}: what nobody has, has no owner");
+        assert!(self.owners.len() <= had, "{id}: only partitions that a member holds may have an owner");
     }
 
     // --- replay
 
-    /// Replays what is known of a member; `None` is its tombstone.
+    /// Replays a member's metadata record; `None` is its tombstone.
     pub fn replay_member(&mut self, id: &str, value: Option<&ConsumerGroupMemberMetadataValue>) {
         let Some(value) = value else {
             if let Some(gone) = self.members.remove(id) {
@@ -436,7 +419,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// Members that subscribed to the same topics share one set.
+    /// Returns a shared set, so that members with the same subscription use one allocation.
     fn shared_names(&self, names: SortedSet<Arc<str>>) -> Names {
         let shared = self.members.values().map(|m| &m.topics).find(|topics| ***topics == names);
         shared.cloned().unwrap_or_else(|| Arc::new(names))
@@ -447,10 +430,10 @@ impl ConsumerGroup {
             let id: Arc<str> = Arc::from(id);
             self.members.insert(id.clone(), Member::new(id));
         }
-        self.members.get_mut(id).expect("it was just made")
+        self.members.get_mut(id).expect("the member was inserted above")
     }
 
-    /// Replays what a member is to have.
+    /// Replays a member's target assignment.
     pub fn replay_target(&mut self, id: &str, value: Option<&ConsumerGroupTargetAssignmentMemberValue>) {
         let Some(value) = value else {
             self.targets.remove(id);
@@ -465,14 +448,14 @@ impl ConsumerGroup {
         self.targets.insert(id, Arc::new(target));
     }
 
-    /// Replays what a member has. A tombstone takes it back to where it began.
+    /// Replays a member's current assignment. A tombstone resets it.
     pub fn replay_current(&mut self, id: &str, value: Option<&ConsumerGroupCurrentMemberAssignmentValue>) {
         if value.is_none() && !self.members.contains_key(id) {
             return;
         }
         let before = self.member_mut(id).clone();
         self.release(&before);
-        let member = self.members.get_mut(id).expect("it was just there");
+        let member = self.members.get_mut(id).expect("member_mut inserted the member above");
         match value {
             None => {
                 (member.epoch, member.previous_epoch, member.state) = (LEAVING, LEAVING, MemberState::Stable);
@@ -518,13 +501,13 @@ fn owned(value: &[current::TopicPartitions], epoch: i32) -> Owned {
     all
 }
 
-/// The ids of those topics that exist.
+/// Returns the ids of the named topics that exist.
 pub fn topic_ids(image: &MetadataImage, names: &SortedSet<Arc<str>>) -> SortedSet<Uuid> {
     names.iter().filter_map(|name| image.topics.id_of(name)).collect()
 }
 
-/// A number that changes when one of these topics does: it is made or deleted, grows, or moves to other racks. 0 if
-/// there is none of them.
+/// Returns a hash that changes when one of these topics is created, deleted, expanded or moved to other
+/// racks. Returns 0 if none of them exists.
 pub fn metadata_hash(image: &MetadataImage, names: &SortedSet<Arc<str>>) -> i64 {
     let mut hash = Fnv::new();
     let mut any = false;
@@ -546,7 +529,7 @@ pub fn metadata_hash(image: &MetadataImage, names: &SortedSet<Arc<str>>) -> i64 
     if any { hash.0 as i64 } else { 0 }
 }
 
-/// FNV-1a of 64 bits.
+/// 64-bit FNV-1a.
 struct Fnv(u64);
 
 impl Fnv {

@@ -1,4 +1,4 @@
-//! Assignors: balance, stickiness, everything owned once; and a member's steps as a table.
+//! Tests of the assignors (balance, stickiness, single ownership) and of member reconciliation.
 
 use alloc::format;
 use alloc::sync::Arc;
@@ -17,7 +17,7 @@ fn topic(n: u8) -> Uuid {
     Uuid([n + 1; 16])
 }
 
-/// A group in which every member has a mask of topics.
+/// A group in which each member's subscription is given as a bit mask.
 #[derive(Clone, Debug)]
 struct Group {
     topics: SortedMap<Uuid, i32>,
@@ -70,7 +70,7 @@ impl Group {
         let sizes = self.sizes();
         match assignor {
             Assignor::Uniform => {
-                // Nobody could give a partition to somebody who has two less.
+                // No partition could move to a member that has at least two fewer.
                 for ((topic, _), owner) in &owners {
                     for (id, _) in self.members.iter().filter(|(_, topics)| topics.contains(topic)) {
                         assert!(
@@ -163,7 +163,7 @@ proptest! {
     }
 }
 
-/// Members who go leave what the others have alone, and who comes gets a share.
+/// Departing members do not disturb the others' partitions, and a new member gets its share.
 #[test]
 fn uniform_moves_no_more_than_it_must() {
     let topics: SortedMap<Uuid, i32> = [(topic(0), 60)].into();
@@ -196,14 +196,14 @@ fn wanted(partitions: &[i32]) -> Partitions {
 #[test]
 fn a_member_goes_towards_its_target_step_by_step() {
     use MemberState::{Stable, Unreleased, Unrevoked};
-    /// Epoch, state, what it has, what it is to give up.
+    /// Epoch, state, assigned partitions, and partitions pending revocation.
     type At = (i32, MemberState, &'static [(i32, i32)], &'static [(i32, i32)]);
     struct Case {
         what: &'static str,
         from: At,
         target: (i32, &'static [i32]),
         reported: Option<&'static [i32]>,
-        /// Those that another member has.
+        /// Partitions owned by another member.
         taken: &'static [i32],
         to: At,
     }

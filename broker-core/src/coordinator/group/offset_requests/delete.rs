@@ -1,4 +1,4 @@
-//! OffsetDelete, and whether a whole group may be deleted.
+//! OffsetDelete, and the precondition for deleting a group.
 
 use alloc::borrow::Cow;
 use alloc::sync::Arc;
@@ -68,7 +68,7 @@ impl GroupShard {
         Ok(())
     }
 
-    /// Whether a group may be deleted.
+    /// Checks that a group exists and is empty.
     pub(in crate::coordinator::group) fn check_delete(&self, group: &str) -> Result<(), ErrorCode> {
         if let Some(group) = self.consumer.get(group) {
             return if group.members.is_empty() { Ok(()) } else { Err(ErrorCode::NON_EMPTY_GROUP) };

@@ -1,4 +1,4 @@
-//! OffsetFetch: what is committed, now or once it is.
+//! OffsetFetch: returns committed offsets, waiting for pending writes if necessary.
 
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
@@ -21,14 +21,14 @@ use crate::coordinator::runtime::{Parts, ShardCx};
 use crate::metadata::MetadataImage;
 use crate::net::RequestToken;
 
-/// Which offsets an OffsetFetch is told.
+/// Which offsets an OffsetFetch returns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stability {
-    /// What is committed, whatever a transaction that is open may change.
+    /// The committed offsets, ignoring open transactions.
     Any,
-    /// The newest, once they are committed: the answer waits for that.
+    /// The newest offsets. The response waits until they are committed.
     Awaited,
-    /// What is committed, unless something else is on its way.
+    /// The committed offsets, or UNSTABLE_OFFSET_COMMIT where a newer one is pending.
     Now,
 }
 
@@ -50,16 +50,16 @@ impl FetchedOffset {
 /// Topics by name or id, with the offsets of their partitions.
 type FetchedTopics = Vec<(String, Uuid, Vec<FetchedOffset>)>;
 
-/// All partitions of a topic are refused.
+/// Returns a topic's entry with `error` for every partition.
 fn refused(topic: &OffsetFetchRequestTopics<'_>, error: ErrorCode) -> (String, Uuid, Vec<FetchedOffset>) {
     let offsets = topic.partition_indexes.iter().map(|p| FetchedOffset::none(*p, error)).collect();
     (topic.name.to_string(), topic.topic_id, offsets)
 }
 
-/// The answer to an OffsetFetch of one group that waits until what it tells is committed.
+/// Response to a single-group OffsetFetch, held until the offsets in it are committed.
 ///
-/// Kafka's coordinator takes a fetch of stable offsets for a write without records: it sees what was written last, the
-/// end of a transaction whose marker no follower has yet among it, and is answered behind it.
+/// Kafka's coordinator treats a fetch of stable offsets as a write without records. The fetch sees the latest
+/// writes, including a transaction marker that is not replicated yet, and its response waits for them.
 #[derive(Clone, Debug)]
 pub struct PendingFetch {
     token: RequestToken,
@@ -68,7 +68,6 @@ pub struct PendingFetch {
 }
 
 impl PendingFetch {
-    /// Answers.
     pub(in crate::coordinator::group) fn answer(
         self,
         cx: &mut ShardCx<'_, '_, Later>,
@@ -93,7 +92,8 @@ impl PendingFetch {
     }
 }
 
-/// The answer to versions below 8, which ask for one group. Version 1 has no error of its own: each partition says it.
+/// Builds the response for versions below 8, which request one group. Version 1 has no top-level error, so
+/// each partition carries it.
 fn one_group(topics: &FetchedTopics, error: ErrorCode) -> OffsetFetchResponse<'_> {
     let topics = (topics.iter())
         .map(|(name, _, offsets)| OffsetFetchResponseTopic {
@@ -112,7 +112,7 @@ fn one_group(topics: &FetchedTopics, error: ErrorCode) -> OffsetFetchResponse<'_
     OffsetFetchResponse { topics, error_code: error.0, ..OffsetFetchResponse::default() }
 }
 
-/// The part of one group in the answer to version 8 and later.
+/// Builds one group's entry of a response of version 8 or later.
 fn of_group<'a>(group: &'a str, found: Result<&'a FetchedTopics, ErrorCode>) -> OffsetFetchResponseGroup<'a> {
     let group_id = Cow::Borrowed(group);
     let topics = match found {
@@ -230,7 +230,8 @@ impl GroupCoordinator {
             let response = OffsetFetchResponse { groups, ..OffsetFetchResponse::default() };
             return parts.ctx.net.respond(parts.ctx.out, token, &response);
         }
-        // Of several groups nobody waits for each other's writes: what is on its way is unstable, and asked for again.
+        // A multi-group fetch does not wait for writes. Pending offsets are reported as unstable, and the
+        // client retries.
         let stability = if request.require_stable { Stability::Now } else { Stability::Any };
         let found: Vec<Result<FetchedTopics, ErrorCode>> = (request.groups.iter())
             .map(|group| {
@@ -246,7 +247,7 @@ impl GroupCoordinator {
         parts.ctx.net.respond(parts.ctx.out, token, &response);
     }
 
-    /// Answers once what it tells is committed.
+    /// Responds once the fetched offsets are committed.
     fn fetch_stable(
         &mut self,
         parts: &mut Parts<'_, '_>,

@@ -1,7 +1,7 @@
-//! Requests that concern a group's offsets: OffsetCommit, TxnOffsetCommit, OffsetFetch, OffsetDelete.
+//! Offset requests: OffsetCommit, TxnOffsetCommit, OffsetFetch and OffsetDelete.
 //!
-//! Follows the offset part of Kafka's `KafkaApis` and `GroupCoordinatorService`. [`super::offsets`] holds what is
-//! committed.
+//! Follows the offset part of Kafka's `KafkaApis` and `GroupCoordinatorService`. [`super::offsets`] stores
+//! the offsets.
 
 mod delete;
 mod fetch;
@@ -32,7 +32,7 @@ use crate::replica::OffsetsVerified;
 pub(super) use delete::answer_offset_delete;
 pub use fetch::PendingFetch;
 
-/// The answer to a commit that waits for its records.
+/// Response to an offset commit, held until its records are committed.
 #[derive(Clone, Debug)]
 pub struct PendingCommit {
     token: RequestToken,
@@ -45,12 +45,12 @@ pub struct PendingCommit {
 struct CommitTopic {
     name: Arc<str>,
     id: Uuid,
-    /// The partition, its offset, and why it is refused.
+    /// Partition, offset and validation error.
     partitions: Vec<(i32, i64, ErrorCode)>,
 }
 
 impl PendingCommit {
-    /// Answers: what was not refused before has the write's result.
+    /// Sends the response. Partitions that passed validation get the result of the write.
     pub(super) fn answer(self, cx: &mut ShardCx<'_, '_, Later>, result: Result<(), ErrorCode>) {
         let written = result.map_or_else(error_of_write, |()| ErrorCode::NONE);
         if written.is_none() && !self.transactional {
@@ -104,7 +104,7 @@ impl PendingCommit {
     }
 }
 
-/// What a client is told of offsets that could not be written.
+/// Maps the error of an offset write to the one that the client gets.
 fn error_of_write(error: ErrorCode) -> ErrorCode {
     match error {
         ErrorCode::NETWORK_EXCEPTION => ErrorCode::COORDINATOR_LOAD_IN_PROGRESS,
@@ -119,7 +119,7 @@ fn error_of_write(error: ErrorCode) -> ErrorCode {
     }
 }
 
-/// What is committed, of an OffsetCommit or a TxnOffsetCommit.
+/// Fields shared by OffsetCommit and TxnOffsetCommit.
 #[derive(Clone, Copy)]
 struct Commit<'a> {
     group: &'a str,
@@ -129,7 +129,7 @@ struct Commit<'a> {
     transaction: Option<Transaction>,
 }
 
-/// The topics of a commit, with what is to be written of them.
+/// The topics of a commit, with the values to write.
 type Commits = Vec<(CommitTopic, Vec<Committed>)>;
 
 /// A TxnOffsetCommit whose transaction is being verified.
@@ -179,7 +179,7 @@ impl GroupShard {
         let mut writer = OffsetWriter::default();
         for (topic, mut values) in topics {
             if commit.transaction.is_some() {
-                // Kafka's transactions know topics by their names only, also in the log.
+                // Kafka identifies the topics of transactional commits by name only, also in the log.
                 values.iter_mut().for_each(|value| value.topic_id = Uuid::ZERO);
             }
             let accepted = topic.partitions.iter().zip(&values);
@@ -224,7 +224,7 @@ impl GroupShard {
                     _ => ErrorCode::ILLEGAL_GENERATION,
                 });
             }
-            // Somebody who manages partitions alone: a group that has offsets and nothing else.
+            // A consumer with manual assignment gets a group that only holds offsets.
             self.classic.get_or_create(cx, commit.group);
             return Ok(());
         };
@@ -239,7 +239,7 @@ impl GroupShard {
     }
 }
 
-/// A topic of a commit, by name or by id.
+/// Resolves one topic of a commit, by name or by id, and validates its partitions.
 fn commit_topic<'t>(
     parts: &Parts<'_, '_>,
     by_id: bool,
@@ -307,7 +307,8 @@ impl GroupCoordinator {
         self.commit(parts, token, &commit, topics);
     }
 
-    /// TxnOffsetCommit (28): once the transaction is verified, or begun in the group's partition.
+    /// TxnOffsetCommit (28). The offsets are written once the group's partition is verified to be in the
+    /// transaction, or added to it.
     pub fn handle_txn_offset_commit(
         &mut self,
         parts: &mut Parts<'_, '_>,
@@ -357,7 +358,7 @@ impl GroupCoordinator {
         }
     }
 
-    /// The transaction of a TxnOffsetCommit is verified, or refused.
+    /// Resumes a TxnOffsetCommit with the result of its verification.
     pub fn offsets_verified(&mut self, parts: &mut Parts<'_, '_>, verified: OffsetsVerified) {
         let Some(mut held) = self.verifying.remove(&verified.number) else { return };
         let topics = core::mem::take(&mut held.topics);

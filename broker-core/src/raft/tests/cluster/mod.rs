@@ -1,4 +1,4 @@
-//! A few replicas with their disks, a network that delays and loses, and what must hold whatever happens.
+//! Test cluster: a few replicas with their disks, a network with delay and loss, and invariant checks.
 
 mod run;
 
@@ -22,13 +22,13 @@ use crate::io::{Listener, Output};
 use crate::mutant::Mutants;
 use crate::testing::{MemDisk, Unsynced};
 
-/// Who asks for changes of the voters.
+/// Pseudo node id of the operator that requests voter changes.
 const OPERATOR: i32 = -1_000;
 
 /// The wall clock when a cluster's monotonic clock is 0.
 const WALL_MS: i64 = 1_795_000_000_000;
 
-/// What will happen, in the order of time and then of making.
+/// A scheduled action, ordered by time and then by insertion.
 #[derive(Clone, Debug)]
 enum Happening {
     Request { from: i32, incarnation: u32, to: i32, call: RaftCall, request: Request },
@@ -39,18 +39,18 @@ enum Happening {
     Append { host: i32 },
 }
 
-/// What chance does to a cluster.
+/// Random faults and delays of a cluster.
 #[derive(Clone, Debug)]
 pub(super) struct Chaos {
-    /// From request to delivery, in microseconds: at least, and so much more at most.
+    /// Message latency in microseconds: minimum and maximum jitter.
     pub(super) latency_us: (u64, u64),
-    /// Of a thousand messages.
+    /// Lost messages per thousand.
     pub(super) lost: u32,
-    /// From sync to durable, in microseconds.
+    /// Sync latency in microseconds: minimum and maximum jitter.
     pub(super) sync_us: (u64, u64),
     /// A host whose syncs take ten seconds.
     pub(super) slow_disk: Option<i32>,
-    /// Messages pass through their wire form.
+    /// Round-trips messages through their wire format.
     pub(super) through_wire: bool,
 }
 
@@ -70,35 +70,35 @@ pub(super) struct Process {
     pub(super) applied: i64,
     applied_epoch: i32,
     high_watermark: i64,
-    /// What the node was told of the leader.
+    /// The last signaled leader and epoch.
     pub(super) leader: (Option<i32>, i32),
     /// The batches of its log.
     log: Vec<BatchMark>,
 }
 
-/// A host: its disk stays when its process goes.
+/// A host, whose disk outlives its process.
 pub(super) struct Host {
     pub(super) disk: MemDisk,
     pub(super) process: Option<Process>,
     incarnation: u32,
-    /// Records count as committed that only lie in its page cache, since it led with them.
+    /// True if records that are only in its page cache count as committed, because it was the leader.
     counted_unflushed: bool,
-    /// Who would start it again.
+    /// True if a restart is scheduled.
     starting: bool,
-    /// The id of its directory: a new disk has another.
+    /// Directory id, which changes with a new disk.
     pub(super) directory_id: Uuid,
 }
 
-/// What is known of the run from outside.
+/// Globally observed history of the run.
 #[derive(Default)]
 pub(super) struct History {
-    /// Who won each epoch.
+    /// The winner of each epoch.
     pub(super) winners: BTreeMap<i32, i32>,
     /// Every batch that was ever appended, by offset and epoch.
     batches: BTreeMap<(i64, i32), BatchMark>,
     /// Every committed batch, by its first offset: its last offset, epoch and records.
     pub(super) committed: BTreeMap<i64, (i64, i32, Vec<MetadataRecord>)>,
-    /// Whom each voter told that it votes for it, by epoch and voter.
+    /// The candidate that each voter voted for, by epoch and voter.
     votes: BTreeMap<(i32, i32), i32>,
     pub(super) snapshots_written: u32,
     pub(super) snapshots_loaded: u32,
@@ -116,24 +116,24 @@ pub(super) struct Cluster {
     voters: VoterSet,
     pub(super) chance: Rng,
     pub(super) chaos: Chaos,
-    /// Pairs of hosts between which nothing passes, in this direction.
+    /// Directed pairs of hosts whose messages are dropped.
     pub(super) cut: BTreeSet<(i32, i32)>,
-    /// Who waits for each answer, and whether that is a vote that binds.
+    /// The caller waiting for each response, and whether the request is a binding vote.
     calls: BTreeMap<u64, (i32, u32, RaftCall, bool)>,
     next_conn: u64,
     next_name: u64,
-    /// The leader appends so often, in milliseconds: at least, and so much more at most.
+    /// Interval of the leader's appends in milliseconds: minimum and maximum jitter.
     pub(super) append_every: Option<(u64, u64)>,
     pub(super) history: History,
     pub(super) adjust: fn(&mut RaftConfig),
-    /// The voters stand in the log, not in the configuration (kraft.version 1).
+    /// True if the voters are in the log instead of the configuration (kraft.version 1).
     dynamic: bool,
-    /// What the operator was answered.
+    /// Responses received by the operator.
     pub(super) answers: Vec<Response>,
 }
 
 impl Cluster {
-    /// Voters 1 to `voters`, observers 11 and up. Nobody runs yet.
+    /// Creates voters `1..=voters` and observers from 11. No node is started.
     pub(super) fn new(seed: u64, voters: i32, observers: i32) -> Cluster {
         let nodes: Vec<_> =
             (1..=voters).map(|id| (id, Endpoint::new(format!("c{id}").as_str(), 9093))).collect();
@@ -166,12 +166,12 @@ impl Cluster {
         }
     }
 
-    /// As `new`, but the first voters stand in the snapshot with which their directories are formatted.
+    /// Like `new`, but the directories are formatted with a snapshot that holds the initial voters.
     pub(super) fn dynamic(seed: u64, voters: i32, observers: i32) -> Cluster {
         Cluster::growing(seed, voters, 0, observers)
     }
 
-    /// As `dynamic`, with more controllers, behind the voters, that do not vote.
+    /// Like `dynamic`, with `more` non-voting controllers numbered after the voters.
     pub(super) fn growing(seed: u64, voters: i32, more: i32, observers: i32) -> Cluster {
         let mut cluster = Cluster::new(seed, voters + more, observers);
         cluster.voters = VoterSet::new(cluster.voters.nodes()[..voters as usize].to_vec());
@@ -209,7 +209,6 @@ impl Cluster {
         }
     }
 
-    /// Where a host listens.
     fn endpoint(id: i32) -> Endpoint {
         Endpoint::new(format!("c{id}").as_str(), 9093)
     }
@@ -259,7 +258,7 @@ impl Cluster {
         least + if more == 0 { 0 } else { self.chance.next_u64() % more }
     }
 
-    // --- verbs
+    // --- faults and control
 
     pub(super) fn start(&mut self, id: i32) {
         let (config, now) = (self.config(id), self.wall());
@@ -294,15 +293,15 @@ impl Cluster {
         }
     }
 
-    /// kill -9: what was written stays in the page cache.
+    /// kill -9: written data stays in the page cache.
     pub(super) fn kill(&mut self, id: i32) {
         let host = self.hosts.get_mut(&id).unwrap();
         host.process = None;
         host.disk.crash();
     }
 
-    /// The power fails. Where that could lose what counts as committed (a single voter commits before its flush), and
-    /// `mercy` is asked for, the process dies alone.
+    /// Simulates a power failure. With `spare_committed`, it only kills the process if committed records
+    /// could be lost (a single voter commits before its flush).
     pub(super) fn power_off(&mut self, id: i32, unsynced: Unsynced, mercy: bool) {
         let host = self.hosts.get_mut(&id).unwrap();
         if mercy && host.counted_unflushed {
@@ -325,7 +324,7 @@ impl Cluster {
         self.format(id);
     }
 
-    /// An operator asks a node that believes it leads for a change of the voters.
+    /// Sends an operator's voter change request to a node that considers itself the leader.
     pub(super) fn operate(&mut self, id: i32, request: Request) {
         let token = self.token(ApiKey::AddRaftVoter);
         let call = RaftCall { peer: OPERATOR, call: 0, api: Api::AddVoter };
@@ -362,7 +361,7 @@ impl Cluster {
         }
     }
 
-    /// Cuts a host off from all others, both ways.
+    /// Partitions a host from all others in both directions.
     pub(super) fn isolate(&mut self, id: i32) {
         for other in self.hosts.keys().copied().filter(|other| *other != id) {
             self.cut.insert((id, other));
@@ -386,7 +385,7 @@ impl Cluster {
         });
     }
 
-    /// The process as it runs, with what it did carried out afterwards.
+    /// Calls `f` on a running process and then executes its outputs.
     pub(super) fn with<T>(&mut self, id: i32, act: impl FnOnce(&mut Process, &mut Io<'_>) -> T) -> T {
         let now = self.wall();
         let host = self.hosts.get_mut(&id).unwrap();
@@ -400,7 +399,7 @@ impl Cluster {
         result
     }
 
-    /// Appends a record at a node that believes it leads; the offset it will have.
+    /// Appends a record on a node that considers itself the leader, and returns its offsets.
     pub(super) fn append(&mut self, id: i32) -> Result<AppendedAt, AppendError> {
         self.next_name += 1;
         let name = format!("topic-{}", self.next_name);
@@ -413,7 +412,7 @@ impl Cluster {
         })
     }
 
-    // --- looking
+    // --- inspection
 
     pub(super) fn raft(&self, id: i32) -> &Raft {
         &self.process(id).raft
@@ -427,14 +426,14 @@ impl Cluster {
         self.hosts.iter().filter_map(|(id, host)| host.process.as_ref().map(|process| (*id, process)))
     }
 
-    /// The leader of the highest epoch that knows it leads.
+    /// Returns the node that considers itself the leader in the highest epoch.
     pub(super) fn leader(&self) -> Option<i32> {
         let leaders =
             self.running().filter(|(id, process)| process.leader.0 == Some(*id) && process.raft.is_leader());
         leaders.max_by_key(|(_, process)| process.raft.epoch()).map(|(id, _)| id)
     }
 
-    /// Whether all that run agree on the leader, and all have applied what it has.
+    /// Returns true if all running nodes agree on the leader and have applied its whole log.
     pub(super) fn has_converged(&self) -> bool {
         let Some(leader) = self.leader() else { return false };
         let end = self.raft(leader).log_end_offset();
@@ -467,7 +466,7 @@ impl Cluster {
         text
     }
 
-    /// A request from nobody in particular, answered at once if the replica does so.
+    /// Sends a request from an anonymous client, and returns the response if it is immediate.
     pub(super) fn ask(&mut self, id: i32, request: Request) -> Option<Response> {
         let token = self.token(ApiKey::Fetch);
         self.with(id, |process, io| {

@@ -1,4 +1,4 @@
-//! Lets time pass: messages arrive, timers fire, and what nodes want is done.
+//! Event loop of the test cluster: delivers messages, fires timers and executes the nodes' effects.
 
 use super::*;
 
@@ -16,7 +16,7 @@ impl Cluster {
         self.now = end;
     }
 
-    /// Runs until it is so; panics after `within`.
+    /// Runs until the condition holds; panics after `within`.
     pub(in crate::raft::tests) fn run_until(
         &mut self,
         what: &str,
@@ -102,7 +102,7 @@ impl Cluster {
         request: Request,
     ) {
         if self.hosts[&to].process.is_none() {
-            // Nobody listens there.
+            // No process is listening there.
             return self.answer(from, incarnation, to, call, None);
         }
         if matches!(request, Request::ApiVersions) {
@@ -157,7 +157,7 @@ impl Cluster {
         host.incarnation == incarnation && host.process.is_some()
     }
 
-    /// Carries out what a replica did, and looks at it.
+    /// Executes a replica's effects and checks its state.
     pub(super) fn after(&mut self, id: i32, items: Vec<Output>) {
         let incarnation = self.hosts[&id].incarnation;
         for item in items {
@@ -195,7 +195,7 @@ impl Cluster {
         match effect {
             Effect::Send(to, call, request) => {
                 let host = if to > FIRST_BOOTSTRAP_PEER { to } else { FIRST_BOOTSTRAP_PEER - to + 1 };
-                assert!(to != id, "{id} asks itself"); // it may, by a bootstrap server of unknown id
+                assert!(to != id, "{id} sends a request to itself"); // allowed only through a bootstrap server of unknown id
                 let late = Nanos::from_micros(self.draw(self.chaos.latency_us));
                 if self.is_lost(id, host) {
                     let answer = Happening::Answer { to: id, incarnation, call, response: None };
@@ -209,7 +209,7 @@ impl Cluster {
             }
             Effect::Reply(token, response) => {
                 let (to, incarnation, call, binding) =
-                    self.calls.remove(&token.conn.0).expect("answered once");
+                    self.calls.remove(&token.conn.0).expect("each request gets one response");
                 if to == OPERATOR {
                     return self.answers.push(response);
                 }
@@ -248,7 +248,7 @@ impl Cluster {
         }
     }
 
-    // --- what must hold
+    // --- invariants
 
     pub(super) fn observe(&mut self, id: i32, event: Event) {
         match &event {

@@ -1,5 +1,5 @@
-//! A few replica managers with their connections and disks, in virtual time. There is no controller: the test scripts
-//! the metadata, and the cluster answers AlterPartition as a controller would.
+//! Test cluster of replica managers with connections and disks, in virtual time. There is no real controller:
+//! tests script the metadata, and the harness responds to AlterPartition as a controller would.
 
 mod run;
 
@@ -43,7 +43,7 @@ const CONTROLLER: i32 = 100;
 const LATENCY_NS: u64 = 1_000_000;
 const T0: i64 = 1_700_000_000_000;
 
-/// Who is at an end of a connection.
+/// An endpoint of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Actor {
     Node(i32),
@@ -60,14 +60,14 @@ enum What {
     Metadata,
 }
 
-/// What the controller does with AlterPartition requests.
+/// Behaviour of the mock controller on AlterPartition requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Controller {
-    /// Applies them and tells everybody.
+    /// Applies the change and publishes it to all brokers.
     Decides,
-    /// Answers with this for every partition, and changes nothing.
+    /// Returns this error for every partition and changes nothing.
     Refuses(ErrorCode),
-    /// Never answers.
+    /// Never responds.
     Silent,
 }
 
@@ -85,7 +85,7 @@ pub(super) struct Broker {
     pub stopped: bool,
 }
 
-/// A request that a test made.
+/// Handle of a request that a test has sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Asked {
     conn: ConnId,
@@ -104,13 +104,13 @@ pub(super) struct Cluster {
     seq: u64,
     /// The other end of each connection.
     ends: BTreeMap<(Actor, ConnId), (Actor, ConnId)>,
-    /// Pairs between which frames are lost, in that direction.
+    /// Directed links on which frames are dropped.
     cuts: BTreeSet<(Actor, Actor)>,
     next_client: u64,
     replies: BTreeMap<ConnId, (Instant, Option<Rope>)>,
     pub records: Vec<MetadataRecord>,
     image: MetadataImage,
-    /// Brokers that hear nothing of the metadata.
+    /// Brokers that receive no metadata updates.
     pub deaf: BTreeSet<i32>,
     pub controller: Controller,
     /// Every AlterPartition request that arrived: broker, partition, proposed ISR with broker epochs.
@@ -121,7 +121,7 @@ pub(super) struct Cluster {
     overrides: BTreeMap<String, String>,
     /// Frames that were delivered to brokers.
     pub frames: u64,
-    /// Every Fetch and Produce becomes a message first, also one that need not.
+    /// If true, every Fetch and Produce takes the general path.
     pub by_message: bool,
 }
 
@@ -131,7 +131,7 @@ impl Cluster {
         Cluster::configured(n, &[])
     }
 
-    /// The same, with settings for `server.properties`.
+    /// Like `new`, with settings for `server.properties`.
     pub(super) fn configured(n: i32, settings: &[(&str, &str)]) -> Cluster {
         let overrides = settings.iter().map(|(k, v)| (k.to_string(), v.to_string())).collect();
         let mut cluster = Cluster {
@@ -160,7 +160,7 @@ impl Cluster {
             for (at, dir) in cluster.config(id).log_dirs.iter().enumerate() {
                 disk.mkdir(dir).unwrap();
                 if at > 0 {
-                    // Only further directories have ids here, as if the first were from before they had.
+                    // Only additional directories get ids, as if the first predated directory ids.
                     let mut dir = LogDir::open(dir, &mut disk).unwrap();
                     dir.write_meta(&mut disk, "cluster", id, Uuid([200 + at as u8; 16]));
                 }
@@ -184,9 +184,9 @@ impl Cluster {
         self.register_in(id, epoch, None);
     }
 
-    /// Broker and rack.
+    /// Registers a broker with a rack.
     pub(super) fn set_rack(&mut self, id: i32, rack: &'static str) {
-        let epoch = self.image.broker(id).expect("it is registered").epoch;
+        let epoch = self.image.broker(id).expect("the broker is registered").epoch;
         self.register_in(id, epoch, Some(rack));
     }
 
@@ -206,10 +206,10 @@ impl Cluster {
         }));
     }
 
-    /// Commits a record; brokers hear of it a little later.
+    /// Commits a record. Brokers receive it after a short delay.
     pub(super) fn publish(&mut self, record: MetadataRecord) {
         let mut delta = ImageDelta::default();
-        self.image.apply(&record, self.records.len() as i64, &mut delta).expect("a record that fits");
+        self.image.apply(&record, self.records.len() as i64, &mut delta).expect("the record is valid for the image");
         self.records.push(record);
         let ids: Vec<i32> = self.brokers.keys().copied().collect();
         for id in ids {
@@ -217,7 +217,7 @@ impl Cluster {
         }
     }
 
-    /// Makes the topic with one partition.
+    /// Creates the topic with one partition.
     pub(super) fn create_topic(&mut self, replicas: &[i32], min_isr: i32) {
         self.publish(MetadataRecord::Topic(TopicRecord { name: TOPIC.into(), topic_id: TOPIC_ID }));
         self.set_topic_config("min.insync.replicas", &min_isr.to_string());
@@ -248,7 +248,7 @@ impl Cluster {
         }));
     }
 
-    /// Another leader, in a new epoch, with this ISR.
+    /// Elects a leader in a new epoch, with the given ISR.
     pub(super) fn elect(&mut self, leader: i32, isr: &[i32]) {
         self.publish(MetadataRecord::PartitionChange(PartitionChangeRecord {
             partition_id: 0,
@@ -259,7 +259,7 @@ impl Cluster {
         }));
     }
 
-    /// Another ISR, in the same epoch.
+    /// Changes the ISR without changing the epoch.
     pub(super) fn set_isr(&mut self, isr: &[i32]) {
         self.publish(MetadataRecord::PartitionChange(PartitionChangeRecord {
             partition_id: 0,
@@ -279,7 +279,7 @@ impl Cluster {
         self.publish(MetadataRecord::UnfenceBroker(wire::records::UnfenceBrokerRecord { id, epoch }));
     }
 
-    /// A broker hears of everything that is committed, in one call.
+    /// Applies all committed metadata on a broker in one call.
     pub(super) fn catch_up(&mut self, id: i32) {
         if self.deaf.contains(&id) {
             return;
@@ -315,7 +315,7 @@ impl Cluster {
             ("log.dirs".to_string(), "data".to_string()),
         ]);
         given.extend(self.overrides.clone());
-        NodeConfig::parse(&given).expect("a configuration")
+        NodeConfig::parse(&given).expect("the test configuration is valid")
     }
 
     fn boot(&mut self, id: i32, mut disk: MemDisk) {
@@ -359,7 +359,7 @@ impl Cluster {
         &mut self.brokers.get_mut(&id).unwrap().disk
     }
 
-    /// kill -9: the page cache stays, connections break.
+    /// Simulates `kill -9`: the page cache survives and connections break.
     pub(super) fn kill(&mut self, id: i32) {
         let broker = self.brokers.get_mut(&id).unwrap();
         broker.up = false;
@@ -367,7 +367,7 @@ impl Cluster {
         self.break_connections(id);
     }
 
-    /// The host loses its power.
+    /// Simulates a power loss.
     pub(super) fn power_off(&mut self, id: i32, unsynced: Unsynced) {
         let broker = self.brokers.get_mut(&id).unwrap();
         broker.up = false;
@@ -385,7 +385,7 @@ impl Cluster {
         self.queue.retain(|_, (actor, _, _)| *actor != Actor::Node(id));
     }
 
-    /// A new incarnation, registered anew.
+    /// Starts and registers a new incarnation.
     pub(super) fn start(&mut self, id: i32) {
         assert!(!self.brokers[&id].up);
         let disk = self.brokers[&id].disk.clone();
@@ -393,7 +393,7 @@ impl Cluster {
         self.boot(id, disk);
     }
 
-    /// An orderly stop: waits until everything is durable.
+    /// Shuts a broker down cleanly and waits until everything is durable.
     pub(super) fn stop(&mut self, id: i32) {
         self.with(id, |manager, ctx, _| manager.shutdown(ctx));
         self.run_ms(5);
@@ -401,7 +401,7 @@ impl Cluster {
         self.kill(id);
     }
 
-    /// Frames from one broker to another are lost.
+    /// Drops frames from one broker to another.
     pub(super) fn cut(&mut self, from: i32, to: i32) {
         self.cuts.insert((Actor::Node(from), Actor::Node(to)));
     }
@@ -418,7 +418,7 @@ impl Cluster {
     /// The replica of the topic's first partition on a broker.
     pub(super) fn replica(&self, id: i32) -> ReplicaView<'_> {
         let mut all = self.brokers[&id].manager.partitions();
-        all.find(|r| &**r.topic == TOPIC && r.partition == 0).expect("a replica")
+        all.find(|r| &**r.topic == TOPIC && r.partition == 0).expect("the broker has a replica of partition 0")
     }
 
     pub(super) fn end(&self, id: i32) -> i64 {
@@ -450,21 +450,21 @@ impl Cluster {
         found
     }
 
-    /// What the leader of the first partition believes of its ISR.
+    /// Returns the first partition's ISR according to its leader.
     pub(super) fn leader_isr(&self, id: i32) -> Vec<i32> {
         let replica = self.replica(id);
         assert_eq!(replica.role, ReplicaRole::Leader);
         replica.isr.to_vec()
     }
 
-    /// The events of a broker that `pick` picks.
+    /// Returns a broker's events, filtered and mapped by `pick`.
     pub(super) fn events_of<T>(&self, id: i32, pick: impl Fn(&Event) -> Option<T>) -> Vec<T> {
         self.events.iter().filter(|(_, node, _)| *node == id).filter_map(|(_, _, e)| pick(e)).collect()
     }
 
     // --- clients
 
-    /// Sends a request to a broker, on a connection of its own.
+    /// Sends a request to a broker on a new connection.
     pub(super) fn ask<'r, R: Request<'r>>(&mut self, id: i32, version: i16, request: &R) -> Asked {
         let conn = self.connect(id);
         self.ask_on(conn, version, request)
@@ -481,7 +481,7 @@ impl Cluster {
         conn
     }
 
-    /// Sends a request on a connection that stands.
+    /// Sends a request on an existing connection.
     pub(super) fn ask_on<'r, R: Request<'r>>(&mut self, conn: ConnId, version: i16, request: &R) -> Asked {
         self.replies.remove(&conn);
         let frame = encode_request(version, 1, Some("test"), request).unwrap();
@@ -491,12 +491,12 @@ impl Cluster {
         Asked { conn, version, at: self.now }
     }
 
-    /// What came back, if something did: the body of the response.
+    /// Returns the body of the response, if one has arrived.
     pub(super) fn reply(&self, asked: Asked) -> Option<Rope> {
         self.replies.get(&asked.conn).and_then(|(_, frame)| frame.clone())
     }
 
-    /// How long the answer took, in milliseconds.
+    /// Returns the latency of the response in milliseconds.
     pub(super) fn took_ms(&self, asked: Asked) -> u64 {
         self.replies[&asked.conn].0.since(asked.at).as_millis()
     }
@@ -515,7 +515,7 @@ impl Cluster {
         self.ask(id, 12, &request)
     }
 
-    /// What became of a produce request: the error and the base offset, if it was answered.
+    /// Returns the error and base offset of a produce response, if one has arrived.
     pub(super) fn produced(&self, asked: Asked) -> Option<(ErrorCode, i64)> {
         let frame = self.reply(asked)?;
         let (_, response) = decode_response::<ProduceRequest<'_>>(&frame, asked.version).unwrap();
@@ -528,7 +528,7 @@ impl Cluster {
     pub(super) fn produce_all(&mut self, id: i32, values: &[&str]) -> i64 {
         let asked = self.produce(id, -1, values);
         self.run_ms(600);
-        let (error, offset) = self.produced(asked).expect("it is acknowledged");
+        let (error, offset) = self.produced(asked).expect("the produce request is acknowledged");
         assert_eq!(error, ErrorCode::NONE);
         offset
     }

@@ -1,9 +1,10 @@
-//! Lets time pass: what is on its way arrives, timers fire, brokers and the controller answer.
+//! Event loop of the test cluster: delivers frames, fires timers, and runs the brokers and the mock
+//! controller.
 
 use super::*;
 
 impl Cluster {
-    /// Lets time pass.
+    /// Advances virtual time by `ms` milliseconds.
     pub(in crate::replica::tests) fn run_ms(&mut self, ms: u64) {
         let until = self.now.plus_millis(ms);
         for _ in 0..2_000_000 {
@@ -171,7 +172,7 @@ impl Cluster {
         result
     }
 
-    /// Hands on what a call left behind: finished syncs, failed calls, queued requests, outputs.
+    /// Processes the effects of a call: completed syncs, failed requests, queued requests and outputs.
     pub(super) fn settle(&mut self, id: i32) {
         loop {
             let broker = self.brokers.get_mut(&id).unwrap();
@@ -249,7 +250,7 @@ impl Cluster {
 
     // --- the controller
 
-    /// From the broker to the controller nothing passes, or everything again.
+    /// Cuts or restores the link from a broker to the controller.
     pub(in crate::replica::tests) fn cut_controller(&mut self, id: i32, cut: bool) {
         let pair = (Actor::Node(id), Actor::Controller);
         if cut {

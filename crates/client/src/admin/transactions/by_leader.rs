@@ -1,4 +1,4 @@
-//! What is wanted of a partition's leader: its producers, or the marker of an abort.
+//! Transaction calls that a partition's leader serves: describeProducers and abortTransaction.
 
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
@@ -20,7 +20,7 @@ use super::{AbortSpec, ProducerInfo};
 use crate::error::ClientError;
 use crate::event::TopicPartition;
 
-/// What is wanted of a partition's leader.
+/// An operation that the partition's leader handles.
 #[derive(Clone)]
 pub(super) enum ByLeader {
     Producers { broker: Option<i32> },
@@ -59,7 +59,7 @@ impl ByLeader {
     }
 }
 
-/// Who leads these partitions?
+/// Looks up the leaders of partitions.
 #[derive(Clone)]
 struct FindLeaders {
     wanted: ByLeader,
@@ -84,7 +84,7 @@ impl Op for FindLeaders {
         for partition in &self.partitions {
             match leaders::leader_of(&response, partition) {
                 Ok(leader) => by_leader.entry(leader).or_default().push(partition.clone()),
-                // What is not there may be on its way; all are looked up together again.
+                // The error may be transient, so repeat the lookup for all partitions.
                 Err(code) => return Step::Failed(ClientError::from_code(code, None)),
             }
         }
@@ -104,7 +104,7 @@ struct Producers {
 }
 
 impl Producers {
-    /// What an answer for a partition says; nothing if it has to be asked again.
+    /// Converts the response for one partition. Returns `None` if the partition must be retried.
     fn told(
         &self,
         partition: &TopicPartition,

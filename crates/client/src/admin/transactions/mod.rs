@@ -1,8 +1,9 @@
-//! Transactions as an operator sees them: listTransactions, describeTransactions, describeProducers, abortTransaction,
+//! Transaction calls: listTransactions, describeTransactions, describeProducers, abortTransaction,
 //! forceTerminateTransaction.
 //!
-//! Lists are put together from all brokers. What concerns a transactional id goes to its coordinator, what concerns a
-//! partition to its leader (or to the broker that was named); both are looked up again when they have moved.
+//! Listings are merged from all brokers. Requests about a transactional id go to its coordinator, and
+//! requests about a partition to its leader (or to an explicitly named broker). Both are looked up again if
+//! they have moved.
 
 mod by_leader;
 
@@ -31,14 +32,14 @@ use by_leader::ByLeader;
 /// `FindCoordinatorRequest.CoordinatorType.TRANSACTION`.
 const TRANSACTION: i8 = 1;
 
-/// Which transactions `listTransactions` tells of.
+/// Filter for `listTransactions`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TransactionFilter {
-    /// Those of these producers; of all if there are none.
+    /// Producer ids to match; empty matches all.
     pub producer_ids: Vec<i64>,
-    /// Those that have been running for longer, in milliseconds; all if it is negative.
+    /// Minimum running time in milliseconds; negative matches all.
     pub longer_than_ms: i64,
-    /// Those whose id this regular expression describes.
+    /// Regular expression that the transactional id must match.
     pub pattern: Option<String>,
 }
 
@@ -48,63 +49,54 @@ impl Default for TransactionFilter {
     }
 }
 
-/// A transactional id of `listTransactions`.
+/// An entry in the result of `listTransactions`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TransactionListing {
     /// The transactional id.
     pub id: String,
-    /// Its producer.
     pub producer_id: i64,
-    /// The state, as the broker calls it.
+    /// Kafka's name of the transaction state.
     pub state: String,
 }
 
-/// A transactional id of `describeTransactions`.
+/// An entry in the result of `describeTransactions`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TransactionDescription {
-    /// Its coordinator.
     pub coordinator: i32,
-    /// The state, as the broker calls it.
+    /// Kafka's name of the transaction state.
     pub state: String,
-    /// Its producer.
     pub producer_id: i64,
-    /// That producer's epoch.
     pub producer_epoch: i16,
-    /// After how long the coordinator aborts its transactions.
+    /// Time after which the coordinator aborts a transaction.
     pub timeout_ms: i32,
-    /// When its last transaction began, by the coordinator's clock.
+    /// Start time of the latest transaction, by the coordinator's clock.
     pub started_ms: Option<i64>,
     /// The partitions that have no marker yet.
     pub partitions: Vec<TopicPartition>,
 }
 
-/// A producer of `describeProducers`.
+/// An entry in the result of `describeProducers`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProducerInfo {
-    /// Its id.
     pub id: i64,
-    /// Its epoch.
     pub epoch: i32,
-    /// The last sequence number of its records; -1 if there is none.
+    /// Last sequence number written; -1 if there is none.
     pub last_sequence: i32,
-    /// The timestamp of its last batch.
+    /// Timestamp of the producer's last batch.
     pub last_timestamp: i64,
-    /// The epoch of the coordinator that wrote its last marker.
+    /// Epoch of the coordinator that wrote the producer's last marker.
     pub coordinator_epoch: Option<i32>,
-    /// Where its open transaction begins.
+    /// First offset of the producer's open transaction.
     pub transaction_start: Option<i64>,
 }
 
-/// Which transaction `abortTransaction` ends on a partition.
+/// Identifies the transaction that `abortTransaction` aborts on a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AbortSpec {
-    /// The partition.
     pub partition: TopicPartition,
-    /// The producer.
     pub producer_id: i64,
-    /// Its epoch.
     pub producer_epoch: i16,
-    /// In the name of which coordinator epoch.
+    /// Coordinator epoch to write into the marker.
     pub coordinator_epoch: i32,
 }
 
@@ -119,17 +111,17 @@ impl core::fmt::Display for AbortSpec {
 }
 
 impl Admin {
-    /// The transactional ids that coordinators know, by coordinator.
+    /// Lists transactional ids, grouped by coordinator.
     pub fn list_transactions(&mut self, now: Now, filter: TransactionFilter) -> CallId {
         self.begin(now, "listTransactions(api=METADATA)", Route::Any, Box::new(FindBrokers { filter }))
     }
 
-    /// Where transactions stand, by transactional id.
+    /// Describes the transaction state of each transactional id.
     pub fn describe_transactions(&mut self, now: Now, ids: &[String]) -> CallId {
         self.of_ids(now, ids, ByCoordinator::Describe)
     }
 
-    /// Fences the producer of a transactional id off, which ends its transaction.
+    /// Fences the producer of a transactional id, which ends its transaction.
     pub fn force_terminate_transaction(&mut self, now: Now, id: &str) -> CallId {
         self.of_ids(now, &[id.into()], ByCoordinator::Fence)
     }
@@ -141,7 +133,7 @@ impl Admin {
         self.begin_all(now, ids.iter().map(|id| wanted.lookup(id.clone())).collect())
     }
 
-    /// The producers that a replica of each partition knows: its leader, or the broker that is named.
+    /// Describes the active producers of each partition, as seen by its leader or by `broker`.
     pub fn describe_producers(
         &mut self,
         now: Now,
@@ -159,7 +151,7 @@ impl Admin {
         self.begin_all(now, vec![first])
     }
 
-    /// Writes the marker of an abort into a partition whose transaction hangs.
+    /// Writes an abort marker to a partition with a hanging transaction.
     pub fn abort_transaction(&mut self, now: Now, spec: AbortSpec) -> CallId {
         let partitions = vec![spec.partition.clone()];
         self.begin_all(now, vec![ByLeader::Abort(spec).lookup(partitions)])
@@ -168,7 +160,7 @@ impl Admin {
 
 // --- listing
 
-/// Which brokers are there?
+/// Finds the brokers to send ListTransactions to.
 #[derive(Clone)]
 struct FindBrokers {
     filter: TransactionFilter,
@@ -264,7 +256,7 @@ impl Op for ListTransactions {
 
 // --- one transactional id
 
-/// What is wanted of the coordinator of a transactional id.
+/// An operation that the transaction coordinator handles.
 #[derive(Clone, Copy)]
 enum ByCoordinator {
     Describe,
@@ -311,7 +303,8 @@ impl ByCoordinator {
         }
     }
 
-    /// What an error of the coordinator means; `request` is how Java's exception calls what it answers.
+    /// Handles an error from the coordinator. `request` is the request's name in the message of Java's
+    /// exception.
     fn error(self, id: &str, code: ErrorCode, request: &str) -> Step {
         let why = match code {
             ErrorCode::NOT_COORDINATOR | ErrorCode::COORDINATOR_NOT_AVAILABLE => {
@@ -329,7 +322,7 @@ impl ByCoordinator {
     }
 }
 
-/// Who coordinates this transactional id?
+/// Looks up the coordinator of a transactional id.
 #[derive(Clone)]
 struct FindCoordinator {
     id: String,
@@ -420,7 +413,7 @@ impl Op for Describe {
     }
 }
 
-/// A new producer of the id: whoever has it now is fenced off.
+/// Fences the current producer by initializing a new one with the same transactional id.
 #[derive(Clone)]
 struct Fence {
     id: String,

@@ -1,5 +1,5 @@
-//! `kafka-configs` (`ConfigCommand.java`): topics, brokers, the defaults of brokers, what else has settings of the same
-//! kind, and the quotas of clients, users and addresses.
+//! `kafka-configs` (`ConfigCommand.java`): configs of topics, brokers, broker defaults and other resources,
+//! and quotas of clients, users and IP addresses.
 
 mod quotas;
 
@@ -20,11 +20,11 @@ const ABOUT: &str = "This tool helps to manipulate and describe entity config fo
 
 const OPTIONS: Help = Help(crate::command::help::CONFIGS);
 
-/// The types that there are, in the order in which the tool names them.
+/// All entity types, in the order of the tool's error message.
 const TYPES: [&str; 8] =
     ["topics", "clients", "users", "brokers", "ips", "client-metrics", "groups", "broker-loggers"];
 
-/// The options that name an entity of a type.
+/// Options that name an entity, each with the entity type.
 const NAMED: [(&str, &str); 8] = [
     ("topic", "topics"),
     ("client", "clients"),
@@ -36,7 +36,7 @@ const NAMED: [(&str, &str); 8] = [
     ("group", "groups"),
 ];
 
-/// The options that stand for the default of a type.
+/// Options that select a default entity, each with the entity type.
 const DEFAULTS: [(&str, &str); 4] = [
     ("client-defaults", "clients"),
     ("user-defaults", "users"),
@@ -51,7 +51,7 @@ pub(super) fn run(s: &mut Session<'_>) -> Ran {
     })
 }
 
-/// What the command line's author can mend is told in one line, the rest with its stack trace.
+/// Prints a usage error as one line, and any other exception with its stack trace.
 fn failed(s: &mut Session<'_>, exception: &Exception) -> Stop {
     let own = matches!(
         exception.class,
@@ -96,13 +96,13 @@ fn execute(s: &mut Session<'_>) -> Ran {
     if options.has("alter") { alter(s, &options, &entity) } else { describe(s, &options, &entity) }
 }
 
-/// What the command is about.
+/// The entity that the command operates on.
 struct Entity {
     /// `topics`, `brokers`, …
     kind: String,
-    /// Empty for the default; nothing for all of the kind.
+    /// Empty for the default entity; `None` for all entities of the type.
     name: Option<String>,
-    /// All kinds and names: a user and a client may be given together.
+    /// All types and names given, since a user and a client may be combined.
     kinds: Vec<String>,
     names: Vec<String>,
 }
@@ -220,7 +220,7 @@ impl Entity {
         }
     }
 
-    /// The resource, and the source of what was set for it.
+    /// Returns the config resource, and the config source that marks its dynamic configs.
     fn resource(&self, name: &str) -> (ConfigResource, Option<i8>) {
         let (kind, source) = match self.kind.as_str() {
             "topics" => (2, Some(1)),
@@ -233,7 +233,7 @@ impl Entity {
         (ConfigResource { kind, name: name.into() }, source)
     }
 
-    /// `topics` without its s.
+    /// Returns the entity type in the singular: `topic` for `topics`.
     fn singular(&self) -> &str {
         &self.kind[..self.kind.len() - 1]
     }
@@ -274,7 +274,7 @@ fn describe(s: &mut Session<'_>, options: &Options, entity: &Entity) -> Ran {
     Ok(())
 }
 
-/// Whether there is such a thing, or at least settings for it.
+/// True if the entity exists, or at least has configs.
 fn exists(s: &mut Session<'_>, entity: &Entity, name: &str) -> Ran<bool> {
     match entity.kind.as_str() {
         "topics" => {
@@ -301,7 +301,7 @@ fn is_resource(s: &mut Session<'_>, entity: &Entity, name: &str) -> Ran<bool> {
     Ok(got(result_of!(asked, ConfigResources))?.iter().any(|r| r.kind == kind && r.name == name))
 }
 
-/// The names of what is to be described.
+/// Returns the names of the entities to describe.
 fn described(s: &mut Session<'_>, entity: &Entity) -> Ran<Vec<String>> {
     if let Some(name) = &entity.name {
         return Ok(vec![name.clone()]);
@@ -326,7 +326,7 @@ fn described(s: &mut Session<'_>, entity: &Entity) -> Ran<Vec<String>> {
     }
 }
 
-/// The settings of one resource by name: all, or those that were set for it.
+/// Returns a resource's configs sorted by name: all of them, or only those set on the resource itself.
 fn entries(
     s: &mut Session<'_>,
     entity: &Entity,
@@ -440,7 +440,7 @@ fn added_configs(s: &Session<'_>, options: &Options) -> Result<SortedMap<String,
     }
 }
 
-/// The parts between the commas that are not within brackets.
+/// Splits at commas outside brackets.
 fn outside_brackets(text: &str) -> Vec<&str> {
     let mut depth = 0;
     text.split(|c: char| {
@@ -454,7 +454,7 @@ fn outside_brackets(text: &str) -> Vec<&str> {
     .collect()
 }
 
-/// Whether there is an equals sign that is not within brackets.
+/// True if there is an equals sign outside brackets.
 fn has_bare_equals(value: &str) -> bool {
     let outside = value.split('[').next().unwrap_or_default();
     let after = value.rsplit(']').next().filter(|_| value.contains(']')).unwrap_or_default();

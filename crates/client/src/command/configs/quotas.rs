@@ -1,4 +1,4 @@
-//! Quotas of clients, users and addresses. Credentials (SCRAM) are not kept here.
+//! Quotas of clients, users and IP addresses. SCRAM credentials are not supported.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -12,19 +12,19 @@ use super::super::session::{Console, Exception, Ran, Session, got, result_of};
 use super::{Entity, added_configs, invalid, removed_configs, updated};
 use crate::admin::{QuotaEntity, QuotaMatch};
 
-/// What a client or a user may have a quota of.
+/// Quota keys of clients and users.
 const RATES: [&str; 4] =
     ["producer_byte_rate", "consumer_byte_rate", "controller_mutation_rate", "request_percentage"];
 
-/// What an address may have a quota of.
+/// Quota keys of IP addresses.
 const CONNECTIONS: [&str; 1] = ["connection_creation_rate"];
 
-/// Whether entities of these kinds have quotas rather than settings.
+/// True if entities of these types have quotas rather than configs.
 pub fn have(kinds: &[String]) -> bool {
     kinds.iter().any(|kind| matches!(kind.as_str(), "users" | "clients" | "ips"))
 }
 
-/// The name of a kind in requests, and what the tool calls it.
+/// Returns an entity type's name in requests, and its name in the tool's output.
 fn part(kind: &str) -> (&'static str, &'static str) {
     match kind {
         "users" => ("user", "user-principal"),

@@ -35,7 +35,7 @@ pub(super) fn run(s: &mut Session<'_>, options: &Options) -> Ran {
     Ok(())
 }
 
-/// Tells what is odd about a group's state; whether there is anything to show.
+/// Prints a notice if the group is not stable. Returns true if there are rows to show.
 fn is_shown(s: &mut Session<'_>, id: &str, state: &str, rows: usize) -> bool {
     match state {
         "Dead" => print_error(s, &format!("Consumer group '{id}' does not exist.")),
@@ -55,10 +55,11 @@ struct Row {
     member: Option<(String, String, String)>,
 }
 
-/// What is assigned, member by member, and then what is committed and not assigned.
+/// Builds rows for the assigned partitions, member by member, then for unassigned partitions with a committed
+/// offset.
 fn rows(s: &mut Session<'_>, id: &str, group: &GroupDescription) -> Ran<Vec<Row>> {
     let asked = s.ask(|admin, now| admin.list_group_offsets(now, id))?;
-    let committed = fetched(result_of!(asked, GroupOffsets).remove(id).expect("it was asked for"))?;
+    let committed = fetched(result_of!(asked, GroupOffsets).remove(id).expect("every requested group has a result"))?;
     let mut members: Vec<&MemberDescription> =
         group.members.iter().filter(|m| !m.assignment.is_empty()).collect();
     members.sort_by_key(|m| core::cmp::Reverse(m.assignment.len()));
@@ -97,7 +98,7 @@ fn described(
     Ok(sorted.into_iter().map(row).collect())
 }
 
-/// Who leads each partition of the topics of these.
+/// Returns the leader of every partition of the topics in `partitions`.
 pub(super) fn leaders_of(
     s: &mut Session<'_>,
     partitions: &[TopicPartition],
@@ -116,7 +117,7 @@ pub(super) fn leaders_of(
     Ok(leaders)
 }
 
-/// The offsets of partitions at a timestamp, of those that somebody leads.
+/// Lists the offsets of partitions at a timestamp. The partitions must have leaders.
 pub(super) fn log_offsets(
     s: &mut Session<'_>,
     partitions: &[TopicPartition],
@@ -197,7 +198,7 @@ fn offsets(s: &mut Session<'_>, id: &str, group: &GroupDescription, rows: &[Row]
 
 // --- members
 
-/// `orders:2;purchases:0,1`.
+/// Formats an assignment as `orders:2;purchases:0,1`.
 fn assignment_text(partitions: &[TopicPartition]) -> String {
     let mut topics: SortedMap<&str, SortedSet<i32>> = SortedMap::new();
     for p in partitions {

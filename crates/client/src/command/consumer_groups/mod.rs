@@ -1,5 +1,5 @@
-//! `kafka-consumer-groups` (`ConsumerGroupCommand.java`): listing, describing and deleting groups; `reset` and
-//! `offsets` change what they have committed.
+//! `kafka-consumer-groups` (`ConsumerGroupCommand.java`): lists, describes and deletes groups. The modules
+//! `reset` and `offsets` change committed offsets.
 
 mod describe;
 mod offsets;
@@ -22,7 +22,7 @@ const ABOUT: &str = "This tool helps to list all consumer groups, describe a con
                      or reset consumer group offsets.";
 const ACTIONS: [&str; 6] =
     ["list", "describe", "delete", "reset-offsets", "delete-offsets", "validate-regex"];
-/// Where there is nothing to show.
+/// Placeholder for a missing value.
 const MISSING: &str = "-";
 
 pub(super) fn run(s: &mut Session<'_>) -> Ran {
@@ -65,7 +65,7 @@ fn print_error(s: &mut Session<'_>, text: &str) {
 
 fn execute(s: &mut Session<'_>, options: &Options) -> Ran {
     let mut settings = s.settings(options.value("command-config")?)?;
-    // Java gives each call this time.
+    // Java applies this timeout to each call.
     let timeout: i64 = options.number("timeout")?.unwrap_or(30_000);
     settings.insert("default.api.timeout.ms".into(), timeout.to_string());
     settings.insert("request.timeout.ms".into(), timeout.min(30_000).to_string());
@@ -83,12 +83,12 @@ fn execute(s: &mut Session<'_>, options: &Options) -> Ran {
     }
 }
 
-/// What most of the tool's calls make of an error: an `ExecutionException` in a `RuntimeException`.
+/// Wraps an error as most of the tool's calls do: an `ExecutionException` inside a `RuntimeException`.
 fn fetched<T>(result: Result<T, ClientError>) -> Result<T, Exception> {
     got(result).map_err(Exception::runtime)
 }
 
-/// Groups of both protocols for consumers, in the order in which Java has them.
+/// Lists consumer groups of both protocols, in Java's iteration order.
 fn listed(s: &mut Session<'_>, states: &[String], types: &[String]) -> Ran<Vec<GroupListing>> {
     let asked = s.ask(|admin, now| admin.list_groups(now, states, types))?;
     let groups = got(result_of!(asked, Groups))?;
@@ -142,13 +142,13 @@ fn list(s: &mut Session<'_>, options: &Options) -> Ran {
     Ok(())
 }
 
-/// `Classic`, whatever a broker calls it.
+/// Capitalizes the first letter, so that `classic` is printed as `Classic`.
 pub(super) fn capitalized(text: &str) -> String {
     let mut chars = text.chars();
     chars.next().map(|first| first.to_ascii_uppercase()).into_iter().chain(chars).collect()
 }
 
-/// A comma separated list of known words, however they are written.
+/// Parses a comma-separated list of known words, ignoring case.
 fn words(given: Option<&str>, known: &[&str], what: &str) -> Result<Vec<String>, Exception> {
     let Some(given) = given.filter(|text| !text.is_empty()) else { return Ok(Vec::new()) };
     let find = |word: &str| known.iter().find(|known| known.eq_ignore_ascii_case(word.trim()));
@@ -172,7 +172,7 @@ fn delete(s: &mut Session<'_>, options: &Options) -> Ran {
     let mut results = result_of!(asked, Done);
     let (mut deleted, mut failed) = (Vec::new(), Vec::new());
     for group in hash_order(DEFAULT_ROOM, results.keys().cloned().collect::<Vec<_>>(), |g| hash_of_text(g)) {
-        match results.remove(&group).expect("just listed") {
+        match results.remove(&group).expect("the group is a key of the results") {
             Ok(()) => deleted.push(group),
             Err(error) => failed.push((group, Exception::from(error))),
         }

@@ -1,4 +1,4 @@
-//! `--delete-offsets`, and how topics with partitions are written.
+//! `--delete-offsets`, and parsing of `--topic` arguments.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -13,7 +13,7 @@ use crate::command::options::Options;
 use crate::command::session::{Console, Exception, Ran, Session, result_of};
 use crate::event::TopicPartition;
 
-/// `topic:0,1`.
+/// Parses `topic:0,1`.
 pub(super) fn parse(argument: &str) -> Result<Vec<TopicPartition>, Exception> {
     let parts: Vec<&str> = argument.split(':').collect();
     let [topic, partitions] = parts[..] else {
@@ -29,10 +29,11 @@ pub(super) fn parse(argument: &str) -> Result<Vec<TopicPartition>, Exception> {
     partitions.split(',').map(one).collect()
 }
 
-/// Topics that cannot be described, and why.
+/// Topics that could not be described, each with its error.
 type Unknown = Vec<(String, Exception)>;
 
-/// The partitions that are named, and those of topics that are named alone; with the errors of unknown topics.
+/// Resolves `--topic` arguments: a topic without a partition list means all its partitions. Also returns the
+/// errors of unknown topics.
 pub(super) fn partitions_of(s: &mut Session<'_>, topics: &[String]) -> Ran<(Vec<TopicPartition>, Unknown)> {
     let (named, whole): (Vec<&String>, Vec<&String>) = topics.iter().partition(|t| t.contains(':'));
     let mut partitions = Vec::new();
@@ -45,7 +46,7 @@ pub(super) fn partitions_of(s: &mut Session<'_>, topics: &[String]) -> Ran<(Vec<
         let asked = s.ask(|admin, now| admin.describe_topics(now, &names))?;
         let mut described = result_of!(asked, TopicDescriptions);
         for name in described_order(described.keys().cloned().collect::<Vec<_>>()) {
-            match described.remove(&name).expect("just listed") {
+            match described.remove(&name).expect("the name is a key of the descriptions") {
                 Ok(topic) => {
                     partitions
                         .extend(topic.partitions.iter().map(|p| TopicPartition::new(&*name, p.partition)));

@@ -1,4 +1,4 @@
-//! The options of `kafka-consumer-groups`, and which go together (`ConsumerGroupCommandOptions.java`).
+//! Validation of the options of `kafka-consumer-groups` (`ConsumerGroupCommandOptions.java`).
 
 use alloc::format;
 use alloc::string::String;
@@ -8,7 +8,7 @@ use crate::command::java::{DEFAULT_ROOM, hash_of_text, hash_order};
 use crate::command::options::{Help, Options};
 use crate::command::session::{Console, Exception, Ran, Session};
 
-/// What may be changed, one at a time.
+/// The mutually exclusive scenarios of `--reset-offsets`.
 const SCENARIOS: [&str; 8] = [
     "to-offset",
     "shift-by",
@@ -24,7 +24,7 @@ const LEVELS: [&str; 4] = ["list", "describe", "delete", "reset-offsets"];
 
 pub(super) const OPTIONS: Help = Help(crate::command::help::CONSUMER_GROUPS);
 
-/// Options that joptsimple knows only beside others.
+/// Rejects options that joptsimple only accepts together with certain others.
 pub(super) fn check_available(options: &Options) -> Result<(), Exception> {
     let unavailable = |name: &str, with: &[&str]| options.has(name) && !with.iter().any(|w| options.has(w));
     let rules: [(&str, &[&str]); 5] = [
@@ -43,7 +43,7 @@ pub(super) fn check_available(options: &Options) -> Result<(), Exception> {
     }
 }
 
-/// Options in the order of a `HashSet`, as Java writes them.
+/// Formats options as Java prints a `HashSet` of them.
 fn set_of(names: &[&'static str]) -> String {
     let hash = |name: &&str| 31i32.wrapping_add(hash_of_text(name));
     let all: Vec<String> = hash_order(DEFAULT_ROOM, names.iter().copied(), hash)
@@ -135,7 +135,7 @@ fn check_reset(options: &Options) -> Result<(), String> {
     Ok(())
 }
 
-/// What `--reset-offsets` needs beside it.
+/// Formats the scenario options, of which `--reset-offsets` requires one.
 pub(super) fn scenarios() -> String {
     set_of(&SCENARIOS)
 }

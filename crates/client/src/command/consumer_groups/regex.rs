@@ -1,11 +1,11 @@
-//! `--validate-regex`: whether an expression is one of those that brokers take in subscriptions (RE2).
+//! `--validate-regex`: checks whether brokers accept an expression in a subscription (RE2 syntax).
 
 use alloc::format;
 use alloc::string::String;
 
 use regex_syntax::ast::{self, ErrorKind};
 
-/// What the tool says of an expression.
+/// Returns the line that the tool prints for an expression.
 pub(super) fn verdict(expression: &str) -> String {
     match regex_syntax::Parser::new().parse(expression) {
         Ok(_) => format!("The regular expression `{expression}` is valid."),
@@ -19,7 +19,7 @@ pub(super) fn verdict(expression: &str) -> String {
     }
 }
 
-/// In RE2/J's words.
+/// Returns RE2/J's message for a syntax error.
 fn described(kind: &ast::ErrorKind) -> &'static str {
     match kind {
         ErrorKind::GroupUnclosed | ErrorKind::GroupUnopened => "missing closing )",

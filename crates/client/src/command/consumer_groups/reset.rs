@@ -1,4 +1,4 @@
-//! `--reset-offsets`, in all its ways.
+//! `--reset-offsets` and its scenarios.
 
 use alloc::borrow::Cow;
 use alloc::format;
@@ -28,7 +28,7 @@ pub(super) fn run(s: &mut Session<'_>, options: &Options) -> Ran {
     for (group, described) in result_of!(asked, GroupDescriptions) {
         let state = match described {
             Ok(group) => group.state,
-            // A group that nobody knows has offsets from now on.
+            // An unknown group can be reset too: the commit creates it.
             Err(error) if error.code == wire::error::ErrorCode::GROUP_ID_NOT_FOUND => "Dead".into(),
             Err(error) => return Err(Exception::runtime(Exception::execution(error)).into()),
         };
@@ -59,7 +59,7 @@ pub(super) fn run(s: &mut Session<'_>, options: &Options) -> Ran {
     Ok(())
 }
 
-/// In the order of Java's hash maps.
+/// Returns the offsets in the iteration order of a Java `HashMap`.
 fn ordered(offsets: &Offsets) -> Vec<(&TopicPartition, i64)> {
     let all = offsets.iter().map(|(at, offset)| (at, *offset));
     hash_order(DEFAULT_ROOM, all, |(at, _)| hash_of_partition(at))
@@ -93,8 +93,7 @@ fn export(s: &mut Session<'_>, options: &Options, plan: &[(String, Offsets)]) {
     s.line(text);
 }
 
-/// A text in a file of comma separated values: in quotes if it is long or has a sign that may mean something, as
-/// Jackson writes it.
+/// Formats a CSV cell as Jackson does: quoted if it is long or contains a character that may be special.
 fn cell(text: &str) -> Cow<'_, str> {
     const ASKS_NO_FURTHER: usize = 24;
     match text.len() > ASKS_NO_FURTHER || text.chars().any(|c| c <= ',') {
@@ -103,7 +102,7 @@ fn cell(text: &str) -> Cow<'_, str> {
     }
 }
 
-// --- which partitions
+// --- selecting partitions
 
 fn scope(s: &mut Session<'_>, options: &Options, group: &str) -> Ran<Vec<TopicPartition>> {
     if options.has("all-topics") {
@@ -125,11 +124,11 @@ fn scope(s: &mut Session<'_>, options: &Options, group: &str) -> Ran<Vec<TopicPa
 
 fn committed(s: &mut Session<'_>, group: &str) -> Ran<Offsets> {
     let asked = s.ask(|admin, now| admin.list_group_offsets(now, group))?;
-    let all = result_of!(asked, GroupOffsets).remove(group).expect("it was asked for");
+    let all = result_of!(asked, GroupOffsets).remove(group).expect("every requested group has a result");
     Ok(fetched(all)?.into_iter().map(|(at, told)| (at, told.offset)).collect())
 }
 
-/// All must exist, and have a leader.
+/// Checks that all partitions exist and have a leader.
 fn check_partitions(s: &mut Session<'_>, partitions: &[TopicPartition]) -> Ran {
     let leaders = leaders_of(s, partitions)?;
     let among = |wanted: fn(Option<&Option<i32>>) -> bool| -> String {
@@ -149,7 +148,7 @@ fn check_partitions(s: &mut Session<'_>, partitions: &[TopicPartition]) -> Ran {
     Ok(())
 }
 
-// --- which offsets
+// --- computing offsets
 
 fn prepared(
     s: &mut Session<'_>,
@@ -229,7 +228,8 @@ fn to_current(s: &mut Session<'_>, group: &str, partitions: Vec<TopicPartition>)
     Ok(offsets)
 }
 
-/// The first offset whose record is not older; the end where there is none.
+/// Returns the first offset at or after `timestamp` for each partition, or the log end offset if there is
+/// none.
 fn at_time(s: &mut Session<'_>, partitions: &[TopicPartition], timestamp: i64) -> Ran<Offsets> {
     let mut offsets = log_offsets(s, partitions, timestamp)?;
     let none: Vec<TopicPartition> =
@@ -244,7 +244,7 @@ fn at_time(s: &mut Session<'_>, partitions: &[TopicPartition], timestamp: i64) -
     Ok(offsets)
 }
 
-/// No offset is set outside its log.
+/// Clamps each offset to its log's range, with a warning.
 fn in_range(s: &mut Session<'_>, wanted: Offsets) -> Ran<Offsets> {
     let partitions: Vec<TopicPartition> = wanted.keys().cloned().collect();
     let starts = log_offsets(s, &partitions, EARLIEST)?;
@@ -270,9 +270,10 @@ fn in_range(s: &mut Session<'_>, wanted: Offsets) -> Ran<Offsets> {
     Ok(offsets)
 }
 
-// --- texts
+// --- parsing
 
-/// `topic,partition,offset` of the only group, or `group,topic,partition,offset`.
+/// Parses a reset plan: lines of `group,topic,partition,offset`, or `topic,partition,offset` if exactly one
+/// group is given.
 fn plan_of_file(text: &str, options: &Options) -> Result<SortedMap<String, Offsets>, Stop> {
     let mut plan: SortedMap<String, Offsets> = SortedMap::new();
     let only = options.values("group").next().filter(|_| options.values("group").count() == 1);
@@ -299,7 +300,7 @@ fn bad_line(line: &str) -> Stop {
     Exception::runtime(cause).into()
 }
 
-/// `PnDTnHnMn.nS`, in milliseconds.
+/// Parses an ISO 8601 duration (`PnDTnHnMn.nS`) into milliseconds.
 fn duration_ms(text: &str) -> Option<i64> {
     let (negative, text) = match text.strip_prefix('-') {
         Some(rest) => (true, rest),
@@ -329,7 +330,7 @@ fn duration_ms(text: &str) -> Option<i64> {
 
 const TIME: [(char, i64); 3] = [('H', 3_600_000), ('M', 60_000), ('S', 1_000)];
 
-/// A number of units, of which only seconds may have a fraction.
+/// Converts a number of units into milliseconds. Only seconds may have a fraction.
 fn decimal_ms(text: &str, unit: i64) -> Option<i64> {
     match text.split_once('.') {
         Some((whole, fraction)) if unit == 1_000 && !fraction.is_empty() && fraction.len() <= 9 => {

@@ -1,4 +1,4 @@
-//! Keys and values of records as text.
+//! Decoders that format record keys and values as text.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -9,14 +9,12 @@ use wire::schema::{Kind, SCHEMAS, Schema};
 
 use super::OptionsError;
 
-/// How keys and values are made into text.
+/// Selects how keys and values are formatted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Decoder {
-    /// Each by itself: what producers wrote.
+    /// Decodes key and value independently, for records written by producers.
     Plain {
-        /// Of keys.
         key: Plain,
-        /// Of values.
         value: Plain,
     },
     /// Records of `__cluster_metadata`.
@@ -80,7 +78,7 @@ fn too_short(bytes: &[u8], wanted: usize) -> String {
     format!("<{} of {wanted} bytes>", bytes.len())
 }
 
-/// What stands behind `key:` and `payload:`.
+/// The text printed after `key:` and `payload:`.
 pub(super) struct Text {
     pub key: Option<String>,
     pub payload: Option<String>,
@@ -120,7 +118,7 @@ fn schema(kind: Kind, key: i16, suffix: &str) -> Option<&'static Schema> {
     SCHEMAS.iter().find(|s| s.kind == kind && s.key == key && s.name.ends_with(suffix))
 }
 
-/// A record of the metadata log: frame version, type, version, body (KIP-631).
+/// Formats a metadata log record, which consists of frame version, type, version and body (KIP-631).
 fn metadata(record: &Record<'_>) -> String {
     let mut reader = Reader::from_slice(record.value.unwrap_or_default());
     let mut decode = || -> Result<String, String> {
@@ -154,7 +152,7 @@ fn constant_case(name: &str) -> String {
     out
 }
 
-/// A record of a coordinator: the version of its key is the type of the record.
+/// Formats a coordinator record. The version of its key is the record type.
 fn coordinator(record: &Record<'_>, kind: Kind) -> Text {
     let skipped = |text: String| Text { key: Some(text), payload: None };
     let Some(key) = record.key else {
@@ -170,7 +168,7 @@ fn coordinator(record: &Record<'_>, kind: Kind) -> Text {
     }
 }
 
-/// Key and value as text; nothing if their type is unknown.
+/// Formats key and value. Returns `None` if the record type is unknown.
 fn decode_coordinator(
     key: &[u8],
     value: Option<&[u8]>,
@@ -191,14 +189,14 @@ fn decode_coordinator(
         json::write(schema, version, &mut reader, &mut instead).map_err(|error| error.to_string())
     };
     let mut data = print(false)?;
-    // Of groups of consumers it is known what their members' bytes mean.
+    // Member metadata can be decoded only for groups that use the consumer protocol.
     if schema.name == "GroupMetadataValue" && data.starts_with("{\"protocolType\":\"consumer\"") {
         data = print(true)?;
     }
     Ok(Some((key, format!("{{\"version\":\"{version}\",\"data\":{data}}}"))))
 }
 
-/// A member's subscription or assignment: a version and a message of the consumer protocol.
+/// Formats a member's subscription or assignment: a version followed by a consumer protocol message.
 fn member(field: &str, bytes: &[u8]) -> Option<String> {
     let name = match field {
         "subscription" => "ConsumerProtocolSubscription",

@@ -1,4 +1,4 @@
-//! Offset, time and transaction indexes, and producer snapshots.
+//! Dumps offset, time and transaction indexes, and producer snapshots.
 
 use alloc::format;
 use alloc::string::String;
@@ -8,24 +8,24 @@ use wire::batch::{BatchHeader, Batches};
 use super::log::unreadable;
 use super::{Fatal, Tool, base_offset, note};
 
-/// A batch is never decompressed to more than this.
+/// Maximum decompressed size of a batch.
 const DECOMPRESSED_LIMIT: usize = 100 << 20;
 
 fn i16_at(bytes: &[u8], at: usize) -> i16 {
-    i16::from_be_bytes(bytes[at..at + 2].try_into().expect("two bytes"))
+    i16::from_be_bytes(bytes[at..at + 2].try_into().expect("the slice is two bytes long"))
 }
 
 fn i32_at(bytes: &[u8], at: usize) -> i32 {
-    i32::from_be_bytes(bytes[at..at + 4].try_into().expect("four bytes"))
+    i32::from_be_bytes(bytes[at..at + 4].try_into().expect("the slice is four bytes long"))
 }
 
 fn i64_at(bytes: &[u8], at: usize) -> i64 {
-    i64::from_be_bytes(bytes[at..at + 8].try_into().expect("eight bytes"))
+    i64::from_be_bytes(bytes[at..at + 8].try_into().expect("the slice is eight bytes long"))
 }
 
-/// The path of a file of the same segment.
+/// Returns the path of the same segment's file with extension `ext`.
 fn sibling(path: &str, name: &str, ext: &str) -> String {
-    let digits = name.split('.').next().expect("split gives one part at least");
+    let digits = name.split('.').next().expect("split yields at least one part");
     format!("{}{digits}.{ext}", &path[..path.len() - name.len()])
 }
 
@@ -43,7 +43,7 @@ impl Tool<'_> {
         }
         for (i, entry) in index.chunks_exact(8).enumerate() {
             let (relative, position) = (i32_at(entry, 0), i32_at(entry, 4));
-            // What is preallocated is zero.
+            // The preallocated tail of an index is zero-filled.
             if relative == 0 && i > 0 {
                 break;
             }
@@ -96,7 +96,7 @@ impl Tool<'_> {
         Ok(())
     }
 
-    /// Compares an entry of a time index with the batch that it speaks of.
+    /// Checks a time index entry against the batch that it points to.
     fn check_time(
         &mut self,
         path: &str,

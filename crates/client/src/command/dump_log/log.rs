@@ -1,4 +1,4 @@
-//! Segments and metadata snapshots.
+//! Dumps log segments and metadata snapshots.
 
 use alloc::format;
 use alloc::string::String;
@@ -11,7 +11,7 @@ use wire::schema::json;
 
 use super::{Fatal, Tool, base_offset, note};
 
-/// A batch is never decompressed to more than this.
+/// Maximum decompressed size of a batch.
 const DECOMPRESSED_LIMIT: usize = 100 << 20;
 
 impl Tool<'_> {
@@ -29,7 +29,7 @@ impl Tool<'_> {
         let whole = self.open(path)?;
         let content = Rope::from(whole.slice(..whole.len().min(self.options.max_bytes)));
         let mut position = 0;
-        // So that a segment that does not begin at 0 is told as well, as Kafka 4.3 does.
+        // Starting at -1 also reports a segment that does not start at offset 0, as Kafka 4.3 does.
         let mut last_offset = -1;
         let mut batches = Batches::new(&content);
         for batch in &mut batches {
@@ -133,7 +133,7 @@ fn metadata_text(line: &mut String, timestamp_type: TimestampType, record: &Reco
     line.push(']');
 }
 
-/// What a control record says: the marker of a transaction, or a message of the quorum as JSON.
+/// Formats a control record: a transaction marker, or a KRaft control message as JSON.
 fn control_text(record: &Record<'_>) -> String {
     let (key, value) = (record.key.unwrap_or_default(), record.value.unwrap_or_default());
     let kind = ControlRecordType::parse_key(key).unwrap_or(ControlRecordType::Unknown(-1));
@@ -141,7 +141,7 @@ fn control_text(record: &Record<'_>) -> String {
         ControlRecordType::Abort | ControlRecordType::Commit => {
             let name = if kind == ControlRecordType::Abort { "ABORT" } else { "COMMIT" };
             let epoch =
-                value.get(2..6).map_or(-1, |four| i32::from_be_bytes(four.try_into().expect("four bytes")));
+                value.get(2..6).map_or(-1, |four| i32::from_be_bytes(four.try_into().expect("the slice is four bytes long")));
             return format!(" endTxnMarker: {name} coordinatorEpoch: {epoch}");
         }
         ControlRecordType::LeaderChange => ("LeaderChange:", "LeaderChangeMessage"),
@@ -151,7 +151,7 @@ fn control_text(record: &Record<'_>) -> String {
         ControlRecordType::KRaftVoters => ("KRaftVoters", "VotersRecord"),
         ControlRecordType::Unknown(id) => return format!(" controlType: UNKNOWN({id})"),
     };
-    let schema = SCHEMAS.iter().find(|s| s.name == message).expect("a schema of this project");
+    let schema = SCHEMAS.iter().find(|s| s.name == message).expect("every KRaft control message has a schema");
     let mut reader = Reader::from_slice(value);
     let version = reader.clone().i16().unwrap_or(-1).min(schema.versions.max);
     match json::write(schema, version, &mut reader, &mut |_, _| None) {
@@ -166,9 +166,9 @@ fn snapshot_id(name: &str) -> Option<(i64, i32)> {
     Some((offset.parse().ok()?, epoch.parse().ok()?))
 }
 
-/// Kafka looks at the size first: what is preallocated and was never written has none.
+/// Builds the error for an unreadable batch. Kafka checks the size first, which is 0 in preallocated space.
 fn not_a_batch(error: BatchError, rest: &[u8], path: &str) -> Fatal {
-    let size = rest.get(8..12).map(|four| i32::from_be_bytes(four.try_into().expect("four bytes")));
+    let size = rest.get(8..12).map(|four| i32::from_be_bytes(four.try_into().expect("the slice is four bytes long")));
     match size.filter(|&size| size < 14) {
         Some(size) => Fatal(format!(
             "{CORRUPT}: Found record size {size} smaller than minimum record overhead (14) in file {path}."

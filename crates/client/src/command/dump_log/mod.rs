@@ -1,7 +1,7 @@
 //! `kafka-dump-log`: the contents of segments, indexes, producer snapshots and metadata snapshots as text.
 //!
-//! Follows `DumpLogSegments` of Apache Kafka 4.3, word for word. It is a function over bytes: whoever runs it hands it
-//! a way to read files by their path, and gets what the tool prints.
+//! Reproduces the output of Apache Kafka 4.3's `DumpLogSegments` exactly. It performs no I/O: the caller
+//! supplies a function that reads files by path, and gets the tool's output back.
 
 mod decode;
 mod index;
@@ -19,18 +19,16 @@ use wire::Codecs;
 pub use decode::Decoder;
 pub use options::{DumpOptions, OptionsError};
 
-/// What the tool printed, and how it ended.
+/// Output and exit code of the tool.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Dumped {
-    /// Standard output.
     pub stdout: String,
-    /// Standard error.
     pub stderr: String,
-    /// 0, or 1 after an error that ended it.
+    /// 0, or 1 after a fatal error.
     pub exit: i32,
 }
 
-/// Reads a file by its path; nothing if it is not there.
+/// Reads a file by path. Returns `None` if it does not exist.
 pub type ReadFile<'a> = &'a mut dyn FnMut(&str) -> Option<Bytes>;
 
 const HELP: &str = crate::command::help::DUMP_LOG;
@@ -38,7 +36,7 @@ const HELP: &str = crate::command::help::DUMP_LOG;
 const ABOUT: &str = "This tool helps to parse a log file and dump its contents to the console, useful for debugging a \
                      seemingly corrupt log segment.";
 
-/// Does what a command line asks for. `words` are those behind the tool's name.
+/// Runs the tool. `words` are the arguments after the tool's name.
 pub fn run(words: &[String], codecs: &dyn Codecs, read: ReadFile<'_>) -> Dumped {
     let usage = |reason: &str| Dumped { stderr: format!("{reason}\n{HELP}"), exit: 1, ..Dumped::default() };
     if words.is_empty() || words.iter().any(|word| word == "--help") {
@@ -67,10 +65,10 @@ pub fn dump(options: &DumpOptions, codecs: &dyn Codecs, read: ReadFile<'_>) -> D
     tool.out
 }
 
-/// What ends the tool: an exception's class and message.
+/// An error that ends the tool, as an exception's class and message.
 struct Fatal(String);
 
-/// What does not fit together, told at the end.
+/// Inconsistencies found while dumping, which are printed at the end.
 #[derive(Default)]
 struct Findings {
     index_mismatches: Vec<(String, Vec<(i64, i64)>)>,
@@ -80,7 +78,7 @@ struct Findings {
     non_consecutive: Vec<(String, Vec<(i64, i64)>)>,
 }
 
-/// Adds a finding under a file, files in the order in which they were first met.
+/// Adds an inconsistency under its file. Files stay in order of first occurrence.
 fn note(list: &mut Vec<(String, Vec<(i64, i64)>)>, file: &str, pair: (i64, i64)) {
     match list.iter_mut().find(|(name, _)| name == file) {
         Some((_, pairs)) => pairs.push(pair),
@@ -109,7 +107,7 @@ impl Tool<'_> {
 
     fn file(&mut self, path: &str) -> Result<(), Fatal> {
         self.line(&format!("Dumping {path}"));
-        let name = path.rsplit('/').next().expect("rsplit gives one part at least");
+        let name = path.rsplit('/').next().expect("rsplit yields at least one part");
         match name.rfind('.').map_or("", |dot| &name[dot..]) {
             ".log" | ".checkpoint" => self.dump_log(path, name),
             ".index" => self.dump_index(path, name),
@@ -162,9 +160,9 @@ impl Tool<'_> {
     }
 }
 
-/// The base offset that a file's name begins with.
+/// Parses the base offset from a file name.
 fn base_offset(name: &str) -> Result<i64, Fatal> {
-    let digits = name.split('.').next().expect("split gives one part at least");
+    let digits = name.split('.').next().expect("split yields at least one part");
     digits
         .parse()
         .map_err(|_| Fatal(format!("java.lang.NumberFormatException: For input string: \"{digits}\"")))

@@ -5,14 +5,14 @@ use alloc::vec::Vec;
 
 use super::Decoder;
 
-/// What to dump, and how.
+/// Parsed options of `kafka-dump-log`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DumpOptions {
-    /// `--files`: paths, in their order.
+    /// `--files`: paths, in the order given.
     pub files: Vec<String>,
-    /// `--print-data-log`, which every decoder implies.
+    /// `--print-data-log`; implied by any decoder option.
     pub print_data_log: bool,
-    /// `--deep-iteration`, which printing implies.
+    /// `--deep-iteration`; implied by `print_data_log`.
     pub deep_iteration: bool,
     /// `--verify-index-only`.
     pub verify_index_only: bool,
@@ -20,11 +20,10 @@ pub struct DumpOptions {
     pub index_sanity_check: bool,
     /// `--skip-record-metadata`.
     pub skip_record_metadata: bool,
-    /// `--max-bytes`: how much of a log is read.
+    /// `--max-bytes`: maximum number of bytes read from a log.
     pub max_bytes: usize,
-    /// `--max-message-size`: how much of a log is read where an index points.
+    /// `--max-message-size`: maximum size of a batch that an index entry points to.
     pub max_message_size: usize,
-    /// How keys and values are made into text.
     pub decoder: Decoder,
 }
 
@@ -44,33 +43,27 @@ impl Default for DumpOptions {
     }
 }
 
-/// Why the command line is not one of this tool.
+/// An invalid `kafka-dump-log` command line.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OptionsError {
-    /// No file is named.
     #[error("Missing required argument \"[files]\"")]
     NoFiles,
-    /// There is no such option.
     #[error("{0} is not a recognized option")]
     Unknown(String),
-    /// An option lacks its value.
     #[error("Option {0} requires an argument")]
     NoValue(String),
-    /// An option's value is not what it should be.
     #[error("Cannot parse argument '{value}' of option {option}")]
     BadValue {
-        /// The option.
         option: String,
-        /// What was given.
         value: String,
     },
-    /// A decoder's class is one that only Java could load.
+    /// A decoder class that only a JVM could load.
     #[error("{0} is not one of the decoders that this tool has")]
     UnknownDecoder(String),
 }
 
 impl DumpOptions {
-    /// Parses the arguments behind the tool's name: `--option value` and `--option=value`.
+    /// Parses the arguments after the tool's name: `--option value` and `--option=value`.
     pub fn parse<'a>(arguments: impl IntoIterator<Item = &'a str>) -> Result<DumpOptions, OptionsError> {
         let mut options = DumpOptions::default();
         let mut arguments = arguments.into_iter();

@@ -1,10 +1,10 @@
-//! The tool's text against what Kafka's own tool printed.
+//! Compares the tool's output with output captured from Kafka's own tool.
 
 use super::*;
 
 use codecs::StdCodecs;
 
-/// Runs the tool on files that lie under `root` of the archive, as if it were the working directory.
+/// Runs the tool with `root` in the archive as its working directory.
 fn run(root: &str, arguments: &[&str]) -> Dumped {
     let files = test_data::files();
     let options = DumpOptions::parse(arguments.iter().copied()).unwrap();
@@ -98,7 +98,7 @@ fn snapshots() {
     assert!(ours.stdout.contains("SnapshotFooter {\"version\":0}"), "{}", ours.stdout);
 }
 
-/// One damaged file beside good ones.
+/// Runs the tool with one file corrupted and the others intact.
 fn with(name: &str, change: impl Fn(&mut Vec<u8>), arguments: &[&str]) -> Dumped {
     let options = DumpOptions::parse(arguments.iter().copied()).unwrap();
     dump(&options, &StdCodecs, &mut |path| {

@@ -1,5 +1,5 @@
-//! `kafka-producer-perf-test` (`ProducerPerformance.java`): sends so many records, perhaps in transactions, and measures
-//! how fast they are acknowledged.
+//! `kafka-producer-perf-test` (`ProducerPerformance.java`): sends a number of records, optionally in
+//! transactions, and measures throughput and latency.
 
 mod options;
 mod payload;
@@ -33,16 +33,16 @@ const METRICS: &str = "producer-metrics";
 const SENT: &str = "record-send";
 const FAILED: &str = "record-error";
 
-/// How many records are made without letting time pass.
+/// Maximum number of records created before time must advance.
 const BURST: u64 = 500;
 
-/// What the tool's only thread does.
+/// State of the Java tool's main thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Doing {
-    /// It waits for a producer id.
+    /// Waiting for a producer id.
     Initializing,
     Making,
-    /// It waits for the end of a transaction.
+    /// Waiting for a transaction to commit.
     Committing,
     Closing {
         code: i32,
@@ -58,16 +58,16 @@ pub(super) struct ProducerPerf {
     doing: Doing,
     start: Now,
     made: u64,
-    /// The record that `send` blocks on, and the wall clock when it was made.
+    /// The record on which `send` is blocked, and its wall-clock creation time.
     blocked: Option<(Made, i64)>,
-    /// The wall clock at the beginning of the transaction that is open.
+    /// Wall-clock start time of the open transaction.
     transaction: Option<i64>,
-    /// When to make more records.
+    /// Time at which the next records are due.
     more_at: Option<Instant>,
     stats: Stats,
-    /// Of the records after the warm-up.
+    /// Statistics of the records after the warm-up.
     steady: Option<Stats>,
-    /// If metrics are to be printed.
+    /// Present with `--print-metrics`.
     meter: Option<Meter>,
 }
 
@@ -110,7 +110,7 @@ impl running::Work for ProducerPerf {
         }
     }
 
-    /// Everything has an outcome.
+    /// Prints the summary, once every record has a result.
     fn end(&mut self, now: Now, code: i32, out: &mut Outputs) {
         if code == 0 {
             self.stats.print_total(now.mono, &mut Terminal { now, out });
@@ -186,7 +186,7 @@ impl ProducerPerf {
         self.producer.begin_close();
     }
 
-    /// An exception ends the tool's thread; nobody closes the producer.
+    /// Prints an uncaught exception and exits with 1. Java's tool does not close the producer in this case.
     fn throw(&mut self, now: Now, thrown: &Exception, out: &mut Outputs) {
         let text = format!("Exception in thread \"main\" {}", thrown.stack_trace());
         Terminal { now, out }.print_both(String::new(), text);
@@ -217,7 +217,7 @@ impl ProducerPerf {
         self.make(now, out);
     }
 
-    /// Makes the records that are due; closes after the last.
+    /// Sends the records that are due, and closes the producer after the last.
     fn make(&mut self, now: Now, out: &mut Outputs) {
         for _ in 0..BURST {
             let (made, made_ms) = match self.blocked.take() {
@@ -245,7 +245,8 @@ impl ProducerPerf {
                     self.blocked = Some((made, made_ms));
                     return;
                 }
-                // Its outcome was told, and ends no transaction.
+                // A rejected record has been reported already, and only ends the tool if it failed the
+                // transaction.
                 Err(SendError::Refused(error)) if self.producer.transaction_error().is_some() => {
                     return self.throw(now, &error.into(), out);
                 }
@@ -260,13 +261,13 @@ impl ProducerPerf {
         self.more_at = Some(now.mono + Nanos::from_millis(1));
     }
 
-    /// When the next record is due; never, if the tool is to send nothing more.
+    /// Returns the time at which the next record is due, or `None` if it never is.
     fn due(&self, now: Now) -> Option<Instant> {
         let rate = self.plan.throughput;
         if rate < 0.0 {
             return Some(now.mono);
         }
-        // Java's throttle waits for ever once a millisecond has passed.
+        // With a throughput of 0, Java's throttler blocks forever once a millisecond has passed.
         if rate == 0.0 {
             return (self.made < 2 || now.wall_ms <= self.start.wall_ms).then_some(now.mono);
         }
@@ -274,7 +275,7 @@ impl ProducerPerf {
         Some(self.start.mono + Nanos(after as u64))
     }
 
-    /// Numbers a record, and begins the transaction that it is the first of.
+    /// Creates the next record, and begins a transaction if one is needed.
     fn next_record(&mut self, now: Now) -> Result<(Made, i64), Exception> {
         if self.plan.transaction_ms.is_some() && self.transaction.is_none() {
             self.producer.begin_transaction()?;

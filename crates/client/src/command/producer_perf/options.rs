@@ -1,4 +1,4 @@
-//! The command line: what `ProducerPerformance.argParser` declares, and what `ConfigPostProcessor` makes of it.
+//! Command-line handling: `ProducerPerformance.argParser` and `ConfigPostProcessor`.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -21,10 +21,10 @@ const PROGRAM: &str = "kafka-producer-perf-test";
 
 const DEFAULT_TRANSACTION_MS: i64 = 3000;
 
-/// What Apache Kafka 4.3.1's tool prints of itself.
+/// The help text of Apache Kafka 4.3.1's tool.
 const HELP: &str = crate::command::help::PRODUCER_PERF_TEST;
 
-/// Of these exactly one must be given.
+/// Exactly one of these options must be given.
 const PAYLOADS: [&str; 3] = ["--record-size", "--payload-file", "--payload-monotonic"];
 
 const PARSERS: &[Parser] = &[Parser {
@@ -48,7 +48,7 @@ const PARSERS: &[Parser] = &[Parser {
         arg(PAYLOADS[1], None),
         switch(PAYLOADS[2]),
     ],
-    // What is given too often is told before what is missing: see `arguments`.
+    // Conflicts must be reported before missing options, so `parsed_arguments` checks both.
     one_of: &[],
     usage: "kafka-producer-perf-test
        [-h] [--bootstrap-server BOOTSTRAP-SERVER] --topic TOPIC
@@ -64,16 +64,16 @@ const PARSERS: &[Parser] = &[Parser {
        --payload-monotonic)",
 }];
 
-/// What the tool is to do.
+/// The parsed options.
 #[derive(Clone, Debug)]
 pub(super) struct Plan {
     pub topic: String,
     pub count: u64,
-    /// Records that do not count for the steady state.
+    /// Number of initial records excluded from the steady-state statistics.
     pub warmup: u64,
-    /// Records per second; no limit if it is negative.
+    /// Records per second; negative for no limit.
     pub throughput: f64,
-    /// How long a transaction lasts, if there are any.
+    /// Duration of each transaction; `None` without transactions.
     pub transaction_ms: Option<i64>,
     pub interval: Nanos,
     pub print_metrics: bool,
@@ -81,7 +81,7 @@ pub(super) struct Plan {
 
 type Read = (Plan, Settings, Result<Vec<Endpoint>, Exception>, Payloads);
 
-/// The plan, the producer's settings, its brokers, and what it sends.
+/// Parses the command line into the plan, the producer's settings, the bootstrap servers and the payloads.
 pub(super) fn read(spec: &CommandSpec, rng: &mut Rng, terminal: &mut Terminal<'_>) -> Result<Read, Wrong> {
     if spec.words.len() == 1 {
         return Err(Wrong::Usage(HELP.into()));
@@ -122,7 +122,7 @@ pub(super) fn read(spec: &CommandSpec, rng: &mut Rng, terminal: &mut Terminal<'_
     Ok((plan, settings, spec.bootstrap_servers(&bootstrap), payloads))
 }
 
-/// `Uuid.randomUuid`: none that begins like an option.
+/// `Uuid.randomUuid`: never starts with a hyphen, which would look like an option.
 fn random_uuid(rng: &mut Rng) -> Uuid {
     loop {
         let bits = u128::from(rng.next_u64()) << 64 | u128::from(rng.next_u64());
@@ -137,10 +137,10 @@ fn misuse(text: &str) -> Unread {
     misused(PROGRAM, PARSERS, text)
 }
 
-/// Reads the words. Two payloads are told at once, what is missing at the end.
+/// Parses the arguments. Conflicting payload options are reported before missing options.
 fn arguments(spec: &CommandSpec) -> Result<Arguments, Wrong> {
     let arguments = match arguments_of_tool(PROGRAM, PARSERS, &[], spec) {
-        // Unlike the other tools, this one ends as if help were an error.
+        // Unlike the other tools, this one exits on `--help` as it does on an error.
         Err(Unread::Help(_)) => return Err(Unread::Help(HELP.into()).into()),
         other => other?,
     };
@@ -193,7 +193,7 @@ fn plan(arguments: &Arguments) -> Result<Plan, Wrong> {
     })
 }
 
-/// Whether there are brokers or settings, and the older names do not stand beside the newer.
+/// Checks that servers or settings are given, and that no deprecated option is combined with its replacement.
 fn check_settings(arguments: &Arguments) -> Result<(), Unread> {
     let any = [
         "--bootstrap-server",
@@ -226,7 +226,7 @@ fn payloads(
     let Some(path) = arguments.value("--payload-file") else {
         return Ok(size.map_or_else(Payloads::monotonic, |size| Payloads::of_size(size as usize)));
     };
-    // A command is run in the root of its host.
+    // A command's working directory is the root of its host.
     terminal
         .line(format!("Reading payloads from: /{}", path.trim_start_matches("./").trim_start_matches('/')));
     let text = spec.text_file(path).ok().filter(|text| !text.is_empty());
@@ -260,7 +260,7 @@ fn settings(
     }
     let mut settings = spec.settings(arguments.value(file))?;
     for property in arguments.values(properties) {
-        // As Java's `split` takes it apart: what is empty at the end does not count.
+        // Like Java's `split`, ignore trailing empty parts.
         match property.trim_end_matches('=').split('=').collect::<Vec<_>>()[..] {
             [name, value] => drop(settings.insert(name.into(), value.into())),
             _ => return Err(Exception::illegal_argument(format!("Invalid property: {property}"))),

@@ -1,6 +1,6 @@
-//! What the records hold: letters by chance, one of a file's payloads by chance, or the record's number.
+//! Record values: random letters, a random payload from a file, or the record's number.
 //!
-//! Java's tool draws from a `SplittableRandom` with the seed 0, so that every run sends the same, and so does this one.
+//! Like Java's tool, this uses a `SplittableRandom` with seed 0, so every run sends the same values.
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -52,13 +52,13 @@ enum Source {
     Monotonic,
 }
 
-/// The records' values, one after the other.
+/// Generates record values in sequence.
 #[derive(Clone, Debug)]
 pub(super) struct Payloads {
     source: Source,
     random: SplittableRandom,
     current: Vec<u8>,
-    /// The sizes of all, if they differ and are not known from the number.
+    /// Size of each generated payload, kept only for payloads from a file.
     sizes: Vec<u32>,
 }
 
@@ -67,22 +67,22 @@ impl Payloads {
         Payloads { source, random: SplittableRandom::new(0), current: Vec::new(), sizes: Vec::new() }
     }
 
-    /// So many letters each.
+    /// Generates `size` random letters per record.
     pub fn of_size(size: usize) -> Payloads {
         Payloads::new(Source::Size(size))
     }
 
-    /// The record's number.
+    /// Uses each record's number as its value.
     pub fn monotonic() -> Payloads {
         Payloads::new(Source::Monotonic)
     }
 
-    /// One of these each.
+    /// Picks one of `payloads` at random for each record.
     pub fn of_file(payloads: Vec<Vec<u8>>) -> Payloads {
         Payloads::new(Source::File(payloads))
     }
 
-    /// Makes the payload of the next record.
+    /// Generates the payload of the next record.
     pub fn next(&mut self, number: u64) {
         self.current.clear();
         match &self.source {
@@ -99,12 +99,12 @@ impl Payloads {
         }
     }
 
-    /// The payload that was made last.
+    /// Returns the most recently generated payload.
     pub fn current(&self) -> &[u8] {
         &self.current
     }
 
-    /// How large the payload of a record is that was made.
+    /// Returns the payload size of an already generated record.
     pub fn size_of(&self, number: u64) -> u64 {
         match &self.source {
             Source::Size(size) => *size as u64,
@@ -114,13 +114,13 @@ impl Payloads {
     }
 }
 
-/// The parts of a text between delimiters, which are a regular expression, as `java.util.Scanner` finds them.
+/// Splits text at a delimiter, which is a regular expression, as `java.util.Scanner` does.
 pub(super) fn scan(text: &str, delimiter: &str) -> Result<Vec<Vec<u8>>, Exception> {
     let regex = Regex::new(delimiter).map_err(|_| pattern_syntax(delimiter))?;
     let text = String::from(text).into_bytes();
     let (mut tokens, mut at) = (Vec::new(), 0);
     loop {
-        // One delimiter is passed over, and the next one ends the token.
+        // Skip one delimiter; the next one ends the token.
         if let Some(found) = regex.find_at(&text, at).filter(|found| found.start() == at) {
             at = found.end();
         }
@@ -152,7 +152,7 @@ mod tests {
         assert!(scan("a", "(").is_err());
     }
 
-    /// As Apache Kafka 4.3.1's tool sent them.
+    /// Expected values were captured from Apache Kafka 4.3.1's tool.
     #[test]
     fn payloads_are_those_of_java() {
         let made = |mut payloads: Payloads, count: u64| -> Vec<String> {

@@ -1,4 +1,4 @@
-//! Figures over a run and over the time since the last report (`ProducerPerformance.Stats`).
+//! Statistics for the whole run and for the current reporting window (`ProducerPerformance.Stats`).
 
 use alloc::format;
 
@@ -7,10 +7,10 @@ use wire::sorted::SortedMap;
 
 use crate::command::session::Console;
 
-/// `MAX_SAMPLES` of latencies.
+/// Maximum number of latency samples.
 const MAX_SAMPLES: u64 = 500_000;
 
-/// What is measured over some time.
+/// Counters for one period.
 #[derive(Clone, Copy, Debug)]
 struct Figures {
     since: Instant,
@@ -32,7 +32,7 @@ impl Figures {
         self.max_ms = self.max_ms.max(ms);
     }
 
-    /// Records and MB per second, and the average latency, which is none if there was no record.
+    /// Returns records per second, MB per second and the average latency, which is NaN without records.
     fn rates(&self, now: Instant) -> (f64, f64, f64) {
         let seconds = now.since(self.since).as_millis().max(1) as f64 / 1000.0;
         let average = self.total_ms as f64 / self.count as f64;
@@ -46,14 +46,14 @@ pub(super) struct Stats {
     window: Figures,
     interval: Nanos,
     sampling: u64,
-    /// How often each latency was met, in milliseconds.
+    /// Histogram of latencies: milliseconds to count.
     latencies: SortedMap<u64, u64>,
     steady: bool,
     suppressed: bool,
 }
 
 impl Stats {
-    /// Of so many records, with a report after every interval.
+    /// Creates statistics for `count` records, with a report after every `interval`.
     pub fn new(now: Instant, count: u64, interval: Nanos) -> Stats {
         Stats {
             total: Figures::new(now),
@@ -66,17 +66,17 @@ impl Stats {
         }
     }
 
-    /// The same for what comes after the warm-up.
+    /// Like `new`, for the records after the warm-up.
     pub fn steady(now: Instant, count: u64, interval: Nanos) -> Stats {
         Stats { steady: true, ..Stats::new(now, count, interval) }
     }
 
-    /// Others report from now on.
+    /// Stops printing window reports, which the steady-state statistics take over.
     pub fn suppress_windows(&mut self) {
         self.suppressed = true;
     }
 
-    /// A record was acknowledged.
+    /// Records an acknowledgement with its latency and size.
     pub fn record(&mut self, now: Instant, ms: u64, bytes: u64, console: &mut impl Console) {
         if self.total.count.is_multiple_of(self.sampling) {
             *self.latencies.entry(ms).or_default() += 1;
@@ -100,7 +100,7 @@ impl Stats {
         self.window = Figures::new(now);
     }
 
-    /// The latency that so many of 1,000 samples do not exceed.
+    /// Returns the latency at the given percentile, in thousandths.
     fn percentile(&self, permille: u64) -> u64 {
         let samples: u64 = self.latencies.values().sum();
         let mut left = samples * permille / 1000;
@@ -113,7 +113,7 @@ impl Stats {
         self.latencies.last_key_value().map_or(0, |(&ms, _)| ms)
     }
 
-    /// The last line.
+    /// Prints the summary line.
     pub fn print_total(&self, now: Instant, console: &mut impl Console) {
         let (records, megabytes, average) = self.total.rates(now);
         let (count, max) = (self.total.count, self.total.max_ms as f64);

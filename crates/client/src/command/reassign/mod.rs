@@ -1,7 +1,7 @@
-//! `kafka-reassign-partitions` (`ReassignPartitionsCommand.java`): other replicas for partitions.
+//! `kafka-reassign-partitions` (`ReassignPartitionsCommand.java`): moves partition replicas between brokers.
 //!
-//! All log directories of a simulated broker but one cannot be chosen: a directory that is named has to be the one in
-//! which the replica lies.
+//! Moves between log directories are not supported: a directory named in the plan must be the one that
+//! already holds the replica.
 
 mod options;
 mod plan;
@@ -88,7 +88,7 @@ fn act(s: &mut Session<'_>, options: &Options, action: &str) -> Ran {
     }
 }
 
-// --- what there is
+// --- current cluster state
 
 type Reassignments = SortedMap<TopicPartition, Reassignment>;
 
@@ -111,7 +111,7 @@ fn described(
     Ok(result_of!(asked, TopicDescriptions))
 }
 
-/// The replicas of all partitions of topics.
+/// Returns the current replicas of all partitions of `topics`.
 fn placed(s: &mut Session<'_>, topics: SortedSet<String>) -> Ran<Assignment> {
     let mut placed = Assignment::new();
     for (topic, description) in described(s, topics)? {
@@ -130,7 +130,7 @@ fn placed(s: &mut Session<'_>, topics: SortedSet<String>) -> Ran<Assignment> {
     Ok(placed)
 }
 
-/// Where the replicas of an assignment lie, as far as their brokers are there.
+/// Returns the log directory of each replica in `assignment` whose broker is in `nodes`.
 fn dirs(s: &mut Session<'_>, assignment: &Assignment, nodes: &[NodeInfo]) -> Ran<Dirs> {
     let used: SortedSet<i32> = assignment.values().flatten().copied().collect();
     let brokers: Vec<i32> = nodes.iter().map(|node| node.id).filter(|id| used.contains(id)).collect();
@@ -201,7 +201,7 @@ fn generate(s: &mut Session<'_>, options: &Options) -> Ran {
     Ok(())
 }
 
-/// Each topic begins at another broker, by chance.
+/// Proposes an assignment, starting each topic at a random broker.
 fn proposal(
     s: &mut Session<'_>,
     topics: &SortedSet<String>,
@@ -279,7 +279,7 @@ fn execute(s: &mut Session<'_>, wanted: &Wanted, options: &Options) -> Ran {
     move_dirs(s, &wanted.dirs, &proposed, &nodes)
 }
 
-/// The replicas that the partitions have now.
+/// Returns the current replicas of the partitions in `proposed`.
 fn current_of(s: &mut Session<'_>, proposed: &Assignment) -> Ran<Assignment> {
     let topics = proposed.keys().map(|partition| partition.topic.to_string()).collect();
     let mut current = placed(s, topics)?;
@@ -310,7 +310,7 @@ fn start(s: &mut Session<'_>, proposed: &Assignment, other_factor: bool) -> Ran 
     Ok(())
 }
 
-/// The partitions that were refused, each with the reason.
+/// Submits the reassignments, and returns an error line for each rejected partition.
 fn reassign(
     s: &mut Session<'_>,
     wanted: SortedMap<TopicPartition, Option<Vec<i32>>>,
@@ -324,12 +324,13 @@ fn reassign(
     };
     results.retain(|_, result| result.is_err());
     let line = |(partition, result): (TopicPartition, Result<(), ClientError>)| {
-        format!("{partition}: {}", result.expect_err("only failures are left").message)
+        format!("{partition}: {}", result.expect_err("successful results were removed above").message)
     };
     Ok(results.into_iter().map(line).collect())
 }
 
-/// A replica that lies where it shall lie need not be moved; another directory is not to be had.
+/// Handles log directory moves. A replica that is already in its target directory succeeds; any other move
+/// fails.
 fn move_dirs(s: &mut Session<'_>, wanted: &Dirs, proposed: &Assignment, nodes: &[NodeInfo]) -> Ran {
     if wanted.is_empty() {
         return Ok(());
@@ -339,7 +340,7 @@ fn move_dirs(s: &mut Session<'_>, wanted: &Dirs, proposed: &Assignment, nodes: &
     by_broker.sort_by_key(|((partition, broker), _)| (*broker, partition));
     for (replica, dir) in by_broker {
         let (partition, broker) = replica;
-        // A replica that is still to be made lies in the only directory once it is there.
+        // A replica that does not exist yet will be created in the broker's only directory.
         if there.get(replica).is_some_and(|current| current != dir) {
             let text = format!("Failed to alter dir for {partition}-{broker}");
             let cause = ClientError::from_code(ErrorCode::LOG_DIR_NOT_FOUND, None);
@@ -392,7 +393,7 @@ fn throttle(s: &mut Session<'_>, moves: &SortedMap<TopicPartition, plan::Move>, 
     Ok(())
 }
 
-/// All throttles go, since nobody remembers which brokers an earlier reassignment was about.
+/// Clears the throttles on all brokers, since it is unknown which ones an earlier reassignment involved.
 fn clear_throttles(s: &mut Session<'_>, wanted: &Wanted) -> Ran {
     let mut brokers: SortedSet<i32> = nodes(s)?.iter().map(|node| node.id).collect();
     brokers.extend(wanted.partitions.iter().flat_map(|(_, replicas)| replicas));
@@ -460,7 +461,7 @@ fn settled_line(
     })
 }
 
-/// Tells of replicas whose directory is named; whether any is still on its way.
+/// Prints the status of replicas with a target directory. Returns true if any of them was not found yet.
 fn verify_dirs(s: &mut Session<'_>, wanted: &Wanted) -> Ran<bool> {
     let mut lines = Vec::new();
     let mut missing = false;
@@ -514,7 +515,7 @@ fn cancel(s: &mut Session<'_>, wanted: &Wanted, keep_throttles: bool) -> Ran {
         let plural = plural(active.len());
         s.line(format!("Successfully cancelled partition reassignment{plural} for: {}", names.join(",")));
     }
-    // Java has no line's end here.
+    // Java prints no newline here.
     s.print("None of the specified partition moves are active.");
     if keep_throttles { Ok(()) } else { clear_throttles(s, wanted) }
 }

@@ -1,4 +1,4 @@
-//! The options of `kafka-reassign-partitions`, and which of them go with which action.
+//! The options of `kafka-reassign-partitions`, and the actions that each is valid with.
 
 use alloc::format;
 use alloc::string::String;
@@ -10,14 +10,14 @@ pub const ABOUT: &str = "This tool helps to move topic partitions between replic
 
 pub const OPTIONS: Help = Help(crate::command::help::REASSIGN_PARTITIONS);
 
-/// An action, what it needs, and what else may be given with it.
+/// An action with its required and optional options.
 struct Action {
     name: &'static str,
     required: &'static [&'static str],
     permitted: &'static [&'static str],
 }
 
-/// In the order in which the tool names them.
+/// In the order of the tool's error message.
 const ACTIONS: [Action; 5] = [
     Action {
         name: "generate",
@@ -44,7 +44,7 @@ const ACTIONS: [Action; 5] = [
     Action { name: "list", required: &[], permitted: &[] },
 ];
 
-/// The one action that is asked for, or what is wrong with the command line.
+/// Returns the single requested action, or a message for an invalid command line.
 pub fn action(options: &Options) -> Result<&'static str, String> {
     let given: Vec<&Action> = ACTIONS.iter().filter(|action| options.has(action.name)).collect();
     let [action] = given[..] else {

@@ -1,5 +1,5 @@
-//! What a reassignment is: the files that say it, the proposals of `--generate` (`AdminUtils.java`), and which replicas
-//! of which partitions a throttle is about.
+//! Reassignment plans: their JSON files, the proposals of `--generate` (`AdminUtils.java`), and the replicas
+//! to throttle.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -14,7 +14,7 @@ use super::super::session::Exception;
 use crate::admin::Reassignment;
 use crate::event::TopicPartition;
 
-/// The log directory of a replica that may lie in any.
+/// Log directory value that leaves the choice to the broker.
 pub const ANY: &str = "any";
 
 /// Replicas by partition.
@@ -31,7 +31,8 @@ pub fn ids(ids: &[i32]) -> String {
     ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
 }
 
-/// What a file of reassignments says: partitions with their replicas in the file's order, and the directories named.
+/// A parsed reassignment file: partitions with their replicas in file order, and the explicit log
+/// directories.
 #[derive(Clone, Debug, Default)]
 pub struct Wanted {
     pub partitions: Vec<(TopicPartition, Vec<i32>)>,
@@ -87,7 +88,7 @@ impl Wanted {
         Ok(())
     }
 
-    /// The same as an assignment that may be executed.
+    /// Validates the file for `--execute` and converts it into an assignment.
     pub fn checked(&self) -> Result<Assignment, Exception> {
         if self.partitions.is_empty() {
             return Err(failed("Partition reassignment list cannot be empty"));
@@ -126,7 +127,7 @@ fn duplicates<T: Ord + Clone>(all: impl Iterator<Item = T>) -> SortedSet<T> {
     all.filter(|item| !seen.insert(item.clone())).collect()
 }
 
-/// The topics of a `--topics-to-move-json-file`.
+/// Parses a `--topics-to-move-json-file`.
 pub fn topics(text: &str) -> Result<Vec<String>, Exception> {
     let json = json::parse(text).ok_or_else(|| bad_data("The input string is not a valid JSON"))?;
     check_version(&json)?;
@@ -145,7 +146,7 @@ pub fn topics(text: &str) -> Result<Vec<String>, Exception> {
     Ok(topics)
 }
 
-/// The brokers of a `--broker-list`.
+/// Parses a `--broker-list`.
 pub fn brokers(text: &str) -> Result<Vec<i32>, Exception> {
     let mut brokers = Vec::new();
     for part in text.split(',') {
@@ -160,7 +161,7 @@ pub fn brokers(text: &str) -> Result<Vec<i32>, Exception> {
     }
 }
 
-/// An assignment as a file of reassignments.
+/// Formats an assignment as a reassignment file.
 pub fn json(assignment: &Assignment, dirs: &Dirs) -> String {
     let partition = |(partition, replicas): (&TopicPartition, &Vec<i32>)| {
         let dirs: Vec<String> = replicas
@@ -181,15 +182,15 @@ pub fn json(assignment: &Assignment, dirs: &Dirs) -> String {
 
 // --- proposals
 
-/// A broker that replicas may be given to.
+/// A broker that may receive replicas.
 #[derive(Clone, Debug)]
 pub struct Candidate {
     pub id: i32,
     pub rack: Option<String>,
 }
 
-/// Where the replicas of a topic may go: round robin from a first broker, followers shifted by `shift`, which grows
-/// with every round; with racks, no rack gets a second replica before each has one.
+/// Places the replicas of a topic round-robin, beginning at broker index `start`. Followers are offset by
+/// `shift`, which grows with every round. With racks, no rack gets a second replica before each has one.
 pub fn propose(
     brokers: &[Candidate],
     partitions: usize,
@@ -201,7 +202,7 @@ pub fn propose(
     let order = if aware { by_racks(brokers) } else { brokers.to_vec() };
     let count = order.len();
     let racks = order.iter().map(|broker| &broker.rack).collect::<SortedSet<_>>().len();
-    assert!((1..=count).contains(&factor), "the caller has checked the factor");
+    assert!((1..=count).contains(&factor), "the replication factor must be between 1 and the number of brokers");
     let mut shift = shift;
     let mut proposal = Vec::with_capacity(partitions);
     for number in 0..partitions {
@@ -228,7 +229,7 @@ pub fn propose(
     proposal
 }
 
-/// The brokers in turns of the racks.
+/// Orders the brokers so that racks alternate.
 fn by_racks(brokers: &[Candidate]) -> Vec<Candidate> {
     let mut racks: SortedMap<&Option<String>, Vec<&Candidate>> = SortedMap::new();
     for broker in brokers {
@@ -244,14 +245,14 @@ fn by_racks(brokers: &[Candidate]) -> Vec<Candidate> {
 
 // --- throttles
 
-/// From which brokers to which a partition moves.
+/// Source and destination brokers of a partition's move.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Move {
     pub sources: SortedSet<i32>,
     pub destinations: SortedSet<i32>,
 }
 
-/// All moves there will be: those that are going on and those that are asked for.
+/// Combines the ongoing and the proposed reassignments into moves.
 pub fn moves(
     current: &SortedMap<TopicPartition, Reassignment>,
     proposed: &Assignment,
@@ -274,7 +275,7 @@ pub fn moves(
     moves
 }
 
-/// By topic, the replicas that are throttled as leaders and as followers: `0:1,0:2`.
+/// Returns the throttled leader and follower replicas of each topic, formatted as `0:1,0:2`.
 pub fn throttled(moves: &SortedMap<TopicPartition, Move>) -> SortedMap<String, (String, String)> {
     let mut topics: SortedMap<String, (SortedSet<String>, SortedSet<String>)> = SortedMap::new();
     for (partition, moving) in moves {
@@ -301,7 +302,7 @@ mod tests {
 
     #[test]
     fn replicas_go_round_the_brokers() {
-        // The example that AdminUtils.java documents: five brokers, ten partitions, three replicas.
+        // The example documented in AdminUtils.java: five brokers, ten partitions, three replicas.
         let proposal = propose(&candidates(&["", "", "", "", ""]), 10, 3, 0, 0);
         let expected: [[i32; 3]; 10] = [
             [0, 1, 2],

@@ -1,4 +1,4 @@
-//! The other tools that only ask.
+//! Tests of the admin tools other than `kafka-topics`.
 
 use super::*;
 
@@ -297,7 +297,7 @@ fn settings_are_described_and_altered_as_captured() {
         &format!("{alter} --add-config unclean.leader.election.enable=true,cleanup.policy=[compact,delete]"),
     );
     assert_eq!(told, ("Completed updating config for topic orders.\n".to_string(), String::new(), 0));
-    // What is not set may be deleted.
+    // Deleting a config that is not set is allowed.
     let told = run(&mut fake, &format!("{alter} --delete-config segment.ms"));
     assert_eq!(told.0, "Completed updating config for topic orders.\n");
 

@@ -1,4 +1,4 @@
-//! Tools that are members of a group, which has no other member.
+//! Tests of tools that join a group as its only member.
 
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
@@ -25,7 +25,7 @@ use wire::{ApiKey, Message, Reader};
 use super::{answer, command, run};
 use crate::testing::{Fake, TOPIC, ms};
 
-/// What a handler gets, and answers with `M`.
+/// Builds a handler that responds with a message of type `M`.
 fn respond<M: Message<'static>>(
     fake: &mut Fake,
     key: ApiKey,
@@ -37,7 +37,8 @@ fn respond<M: Message<'static>>(
     fake.handlers.insert(key, Box::new(handler));
 }
 
-/// The first broker coordinates a group: the client that joins leads it, and nothing was committed.
+/// Makes the first broker the coordinator of a group without committed offsets. The joining client becomes
+/// group leader.
 pub fn coordinate(fake: &mut Fake) {
     let coordinator =
         Coordinator { node_id: 1, host: Cow::Borrowed("broker-1"), port: 9092, ..Coordinator::default() };
@@ -164,7 +165,7 @@ fn a_console_consumer_makes_a_group_for_itself_and_commits_nothing() {
     });
     fake.produce(0, &["a"]);
     let line = "kafka-console-consumer B --topic t --from-beginning --timeout-ms 12000";
-    // A consumer that commits does so every five seconds: the scripted broker knows no OffsetCommit.
+    // Auto-commit would fire every five seconds, and the scripted broker does not handle OffsetCommit.
     let (stdout, _, exit) = run(&mut fake, line);
     assert_eq!((stdout.as_str(), exit), ("a\n", 0));
     let left = joined.borrow().clone();

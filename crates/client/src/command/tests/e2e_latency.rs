@@ -1,4 +1,4 @@
-//! `kafka-e2e-latency` against a scripted cluster: its options, its texts, its records.
+//! Tests of `kafka-e2e-latency` against a scripted cluster.
 
 use wire::messages::find_coordinator_request::FindCoordinatorRequest;
 use wire::messages::find_coordinator_response::{Coordinator, FindCoordinatorResponse};
@@ -10,7 +10,7 @@ use super::*;
 
 const NAMED: &str = "kafka-e2e-latency B --topic t --num-records 3 --producer-acks all --record-size 10";
 
-/// A cluster whose coordinator takes commits of the topic's only partition.
+/// Returns a cluster whose coordinator accepts commits for the topic's only partition.
 fn that_commits() -> Fake {
     let mut fake = Fake::new(1, 1);
     let coordinator = Coordinator { node_id: 1, host: "broker-1".into(), port: 9092, ..Default::default() };
@@ -95,7 +95,7 @@ fn a_record_that_is_too_large_ends_it() {
     assert_eq!(lines[..3], [text, &trace, &format!("Caused by: {text}")]);
 }
 
-/// As Apache Kafka 4.3.1 printed it.
+/// Captured from Apache Kafka 4.3.1.
 const HELP: &str = "\
 Option                                   Description                            
 ------                                   -----------                            

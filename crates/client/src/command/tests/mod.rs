@@ -1,6 +1,6 @@
-//! The tools against a scripted cluster: what they print, word for word as Apache Kafka 4.3.1 printed it.
+//! Runs the tools against a scripted cluster and compares their output with that of Apache Kafka 4.3.1.
 //!
-//! `⇥` stands for a TAB in expected texts. Time stamps of log lines are those of the scripted cluster's clock.
+//! `⇥` represents a TAB in expected output. Timestamps in log lines come from the scripted cluster's clock.
 
 mod asking;
 mod consumers;
@@ -53,7 +53,7 @@ fn command(line: &str, files: &[(&str, &str)]) -> Process {
     Process::Command(Box::new(CommandProcess::new(spec, rng(7))))
 }
 
-/// Runs a command to its end: output, errors, exit status.
+/// Runs a command to completion and returns stdout, stderr and the exit code.
 fn run(fake: &mut Fake, line: &str) -> (String, String, i32) {
     run_with(fake, line, &[], None)
 }
@@ -69,7 +69,7 @@ fn run_with(
     (fake.exit, fake.stdout, fake.stderr) = (None, String::new(), String::new());
     fake.start(&mut process);
     if let Some(text) = stdin {
-        // In pieces, as a pipe gives them.
+        // Deliver the input in chunks, as a pipe would.
         for piece in text.as_bytes().chunks(7) {
             fake.input(&mut process, Input::Stdin { bytes: Bytes::copy_from_slice(piece) });
         }
@@ -92,7 +92,7 @@ fn answer<M: Message<'static> + 'static>(fake: &mut Fake, key: ApiKey, response:
     fake.handlers.insert(key, Box::new(handler));
 }
 
-/// A cluster whose topics are those of a description.
+/// Builds a cluster from the output of `kafka-topics --describe`.
 fn described(text: &str) -> Fake {
     let mut fake = Fake::new(3, 1);
     let mut topics: Vec<DescribeTopicPartitionsResponseTopic<'static>> = Vec::new();
@@ -234,7 +234,7 @@ Topic: __consumer_offsets⇥TopicId: Dh9vWZ6tSFOLVnjYXqH5fA⇥PartitionCount: 1�
 ⇥Topic: __consumer_offsets⇥Partition: 0⇥Leader: 3⇥Replicas: 1,2,3⇥Isr: 3⇥Elr: ⇥LastKnownElr: 
 ";
 
-/// The lines of a description that begin so.
+/// Returns the lines of a description that start with one of the given prefixes.
 fn lines(text: &str, wanted: &[&str]) -> String {
     let lines = text.lines().filter(|line| wanted.iter().any(|wanted| line.contains(wanted)));
     lines.map(|line| format!("{line}\n")).collect()
@@ -300,7 +300,7 @@ fn reassignments_are_told() {
     assert_eq!(stdout, expected);
 }
 
-/// What every failure of an action prints.
+/// Returns the expected output of a failed action.
 fn failure(class: &str, text: &str, time: &str) -> (String, String, i32) {
     let stdout = format!("Error while executing topic command : {text}\n");
     let trace = format!("{class}: {text}\n (org.apache.kafka.tools.TopicCommand)\n");
@@ -448,7 +448,7 @@ fn topics_are_not_described_without_their_reassignments() {
     assert!(stderr.ends_with(&trace), "{stderr}");
 }
 
-// --- the consoles
+// --- console clients
 
 #[test]
 fn lines_become_records() {

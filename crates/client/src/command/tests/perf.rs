@@ -1,4 +1,5 @@
-//! `kafka-producer-perf-test` and `kafka-consumer-perf-test`: every text as Apache Kafka 4.3.1's tools printed it.
+//! Tests of `kafka-producer-perf-test` and `kafka-consumer-perf-test`, with output captured from Apache Kafka
+//! 4.3.1.
 
 use alloc::format;
 use alloc::string::String;
@@ -13,10 +14,10 @@ use super::{answer, run, run_with};
 use crate::testing::Fake;
 
 const PRODUCER: &str = "kafka-producer-perf-test";
-/// What is fine about a command line.
+/// The valid part of a command line.
 const FINE: &str = "--topic t --num-records 5 --throughput -1 --bootstrap-server broker-1:9092";
 
-/// What argparse4j says behind the usage.
+/// Returns argparse4j's error message, which follows the usage.
 fn reason(stderr: &str) -> &str {
     &stderr[stderr.find("kafka-producer-perf-test: ").unwrap_or(0)..]
 }
@@ -166,7 +167,7 @@ fn what_comes_after_the_warm_up_is_told_apart() {
     assert_eq!(lines.iter().filter(|line| **line == "In steady state.").count(), 1, "{out}");
     let total = lines.iter().position(|line| line.starts_with("400 records sent, ")).unwrap();
     assert!(lines[total + 1].starts_with("300 steady state records sent, "), "{out}");
-    // The table of metrics, in the order of names.
+    // The metrics table is sorted by name.
     assert_eq!(lines[total + 2], "");
     let width = "producer-metrics:connection-creation-total:{client-id=perf-producer-client}".len();
     assert_eq!(lines[total + 3], format!("{:width$}   Value", "Metric Name"));
@@ -253,7 +254,7 @@ fn a_consumer_test_that_makes_no_sense_is_told_why() {
     let renamed = "Warning: --messages is deprecated. Use --num-records instead.\nWarning: --consumer.config is \
                    deprecated. Use --command-config instead.\n";
     assert_eq!(out, format!("{renamed}{HEADER}"));
-    // There is nothing to wait for, and no time in which it could be.
+    // With no records to read, the tool ends immediately and no time elapses.
     let (out, err, exit) = told("--topic t --num-records 0 --hide-header");
     let row = "2026-01-01 00:00:00:000, 2026-01-01 00:00:00:000, 0.0000, NaN, 0, NaN, 0, 0, NaN, NaN\n";
     assert_eq!((out.as_str(), err.as_str(), exit), (row, "", 0));
@@ -291,7 +292,7 @@ fn detailed_stats_are_a_row_for_each_interval_with_records() {
     let (out, _, exit) = run(&mut fake, &line);
     let lines: Vec<&str> = out.lines().collect();
     assert!(lines[0].starts_with("time, threadId, data.consumed.in.MB, MB.sec,"), "{out}");
-    // The row is told of by the first record of a poll.
+    // The first record of a poll triggers the row.
     let fields: Vec<&str> = lines[1].split(", ").collect();
     assert_eq!((fields.len(), fields[1], fields[2], fields[4]), (10, "0", "0.0000", "1"), "{out}");
     let late = "WARNING: Exiting before consuming the expected number of records: timeout (100 ms) exceeded. You can use \

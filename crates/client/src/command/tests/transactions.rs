@@ -1,4 +1,4 @@
-//! `kafka-transactions`, `kafka-replica-verification` and the tools that make or measure load.
+//! Tests of `kafka-transactions`, `kafka-replica-verification` and the load-generating tools.
 
 use wire::messages::describe_producers_response::{
     DescribeProducersResponse, PartitionResponse, ProducerState, TopicResponse,
@@ -234,7 +234,7 @@ fn a_consumer_that_reads_nothing_says_so_when_its_time_is_over() {
     assert!(err.starts_with(reason), "{err}");
 }
 
-/// Fetch answers of the replicas of a partition: the same two batches, and no more once they were given.
+/// Scripts the Fetch responses of a partition's replicas: two batches, and nothing after them.
 fn replicas_answer(fake: &mut Fake, values: [&'static [&'static str]; 3]) {
     let mut logs = Vec::new();
     for values in values {
@@ -302,7 +302,7 @@ fn replicas_that_agree_are_verified_until_the_tool_is_stopped() {
     assert_eq!(fake.exit, Some(143));
     let lines: Vec<&str> = fake.stdout.lines().map(|line| &line["2026-01-01 00:00:00,000".len()..]).collect();
     assert_eq!(lines[0], ": verification process is started");
-    // One batch is where all have it.
+    // All replicas have the first batch.
     assert_eq!(lines[1], ": max lag is 1 for partition purchases-0 at offset 1 among 1 partitions");
     let warnings: Vec<&str> = fake.stderr.lines().map(|line| line.split_once("] ").unwrap().1).collect();
     let expected = [
@@ -329,7 +329,7 @@ fn a_broker_that_cannot_be_reached_has_no_batches_and_holds_nobody_up() {
     for line in &lines[1..] {
         assert_eq!(*line, ": max lag is 2 for partition purchases-0 at offset 0 among 1 partitions");
     }
-    // It returns.
+    // The broker comes back.
     fake.down.clear();
     fake.stdout.clear();
     fake.run(&mut process, ms(8_000));

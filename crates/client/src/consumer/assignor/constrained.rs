@@ -1,7 +1,8 @@
 //! Sticky assignment when all members subscribe to the same topics (`ConstrainedAssignmentBuilder`).
 //!
-//! Everybody gets the floor of the average, as many as must one more. Members keep what they own up to that; what is
-//! free then goes round, first to members in a replica's rack.
+//! Every member gets the average rounded down, and as many members as necessary get one more. Members keep
+//! the partitions they own up to that quota. The rest are assigned round-robin, first to members in the rack
+//! of a replica.
 
 use alloc::collections::VecDeque;
 use alloc::vec;
@@ -15,15 +16,15 @@ struct Builder<'a> {
     problem: &'a Problem<'a>,
     min: usize,
     max: usize,
-    /// So many members get more than `min`.
+    /// Number of members that must get more than `min`.
     over_expected: usize,
     over: usize,
-    /// Below `min`.
+    /// Members with fewer than `min` partitions.
     under: Vec<usize>,
-    /// With exactly `min`, while more members may have more than that.
+    /// Members with exactly `min` partitions that may still get one more.
     exact: VecDeque<usize>,
     assigned: Vec<Vec<Place>>,
-    /// Who owned what it could not keep.
+    /// Previous owner of each revoked partition.
     given_up: SortedMap<Place, usize>,
     moving: Vec<(Place, usize)>,
 }
@@ -47,7 +48,7 @@ pub(super) fn assign(problem: &Problem<'_>) -> (Vec<Vec<Place>>, Vec<(Place, usi
     builder.assigned.iter().flatten().for_each(|&place| free[place] = false);
     let mut unassigned: Vec<Place> = (0..partitions).filter(|&place| free[place]).collect();
     if !problem.racks.consumers.is_empty() {
-        // What few members could read nearby comes first.
+        // Partitions with the fewest members in a replica's rack come first.
         unassigned.sort_by_key(|&place| problem.racks.consumers[place]);
     }
     if problem.racks.matter() {
@@ -72,7 +73,7 @@ impl Builder<'_> {
                     owned.push(place);
                 }
             }
-            // By number first, so that what is kept is spread over topics.
+            // Sort by partition number first, so that the retained partitions are spread over topics.
             owned.sort_by_key(|&place| {
                 let topic = self.problem.topic_of[place];
                 (place - self.problem.first[topic], topic)
@@ -100,7 +101,8 @@ impl Builder<'_> {
         }
     }
 
-    /// Gives the place to a member in the rack of a replica, if one may have more. `turn` goes round those below `min`.
+    /// Assigns the partition to a member in the rack of a replica, if one has room. `cursor` cycles through
+    /// the members below `min`.
     fn assign_in_rack(&mut self, place: Place, turn: &mut usize) -> bool {
         let racks = &self.problem.racks;
         let (from, count) = (*turn, self.under.len());
@@ -139,7 +141,7 @@ impl Builder<'_> {
         let mut turn = 0;
         for &place in unassigned {
             let member = if self.under.is_empty() {
-                self.exact.pop_front().expect("as many places are left as there are partitions")
+                self.exact.pop_front().expect("the members have room for all unassigned partitions")
             } else {
                 turn %= self.under.len();
                 turn += 1;

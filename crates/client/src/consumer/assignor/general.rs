@@ -1,8 +1,8 @@
 //! Sticky assignment when members subscribe to different topics (`GeneralAssignmentBuilder`).
 //!
-//! What is owned stays, what is free goes to the subscriber with the least, and then partitions move one at a time to
-//! members that have at least two less, until no such move is left. A partition that would only swap places with
-//! another one of its topic stays where it is.
+//! Owned partitions stay, unassigned ones go to the least loaded subscriber, and then partitions move one at
+//! a time to members that have at least two fewer, until no such move is left. A partition that would only be
+//! swapped with another one of its topic stays where it is.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec;
@@ -16,10 +16,10 @@ struct Builder<'a> {
     consumers: Vec<Vec<usize>>,
     assigned: Vec<Vec<Place>>,
     owner: Vec<Option<usize>>,
-    /// The members that take part, by the number of their partitions.
+    /// Members that take part in reassignment, as (partition count, member).
     by_size: BTreeSet<(usize, usize)>,
     takes_part: Vec<bool>,
-    /// Who had a partition in an earlier generation than the latest.
+    /// Owner of each partition in a generation before the latest, as (member, generation).
     previous: BTreeMap<Place, (usize, i32)>,
     movements: Movements,
 }
@@ -69,7 +69,8 @@ fn previous_owners(problem: &Problem<'_>) -> BTreeMap<Place, (usize, i32)> {
 }
 
 impl Builder<'_> {
-    /// Whether somebody loses what it may not read any more, or should not because of its rack.
+    /// Retains owned partitions. Returns true if any was revoked because its owner is no longer subscribed or
+    /// is in the wrong rack.
     fn keep_owned(&mut self) -> bool {
         let mut revoked = false;
         for member in 0..self.assigned.len() {
@@ -139,7 +140,7 @@ impl Builder<'_> {
             || own.iter().any(|&place| self.consumers[self.problem.topic_of[place]].len() >= 2)
     }
 
-    /// Whether no member could have a partition of another one that has at least two more.
+    /// Returns true if no member could take a partition from a member that has at least two more.
     fn is_balanced(&self) -> bool {
         let (Some(&(least, _)), Some(&(most, _))) = (self.by_size.first(), self.by_size.last()) else {
             return true;
@@ -191,16 +192,16 @@ impl Builder<'_> {
         }
         let topic = self.problem.topic_of[place];
         let subscribes = |&&(_, other): &&(usize, usize)| self.problem.subscribed[other].contains(&topic);
-        let &(_, least) = self.by_size.iter().find(subscribes).expect("one of them has less");
+        let &(_, least) = self.by_size.iter().find(subscribes).expect("a subscriber with fewer partitions was found above");
         self.reassign(place, least);
         true
     }
 
     fn reassign(&mut self, place: Place, to: usize) {
-        let from = self.owner[place].expect("what is moved has an owner");
+        let from = self.owner[place].expect("a partition to be reassigned has an owner");
         let topic = self.problem.topic_of[place];
         let place = self.movements.actual(topic, place, from, to);
-        let from = self.owner[place].expect("what was moved has an owner");
+        let from = self.owner[place].expect("a partition that has moved before has an owner");
         self.by_size.remove(&(self.assigned[from].len(), from));
         self.by_size.remove(&(self.assigned[to].len(), to));
         self.movements.moved(topic, place, from, to);
@@ -211,7 +212,7 @@ impl Builder<'_> {
         self.by_size.insert((self.assigned[to].len(), to));
     }
 
-    /// The sum of the differences of all pairs: 0 is perfect balance.
+    /// Returns the sum of the size differences of all pairs of members; 0 is perfect balance.
     fn score(&self, assigned: &[Vec<Place>]) -> usize {
         let sizes = assigned.iter().zip(&self.takes_part).filter(|&(_, &takes_part)| takes_part);
         let sizes: Vec<usize> = sizes.map(|(own, _)| own.len()).collect();
@@ -220,7 +221,7 @@ impl Builder<'_> {
     }
 }
 
-/// Which partitions have moved from whom to whom.
+/// Source and destination member of each partition that has moved.
 #[derive(Default)]
 struct Movements {
     by_topic: BTreeMap<usize, BTreeMap<(usize, usize), BTreeSet<Place>>>,
@@ -231,9 +232,9 @@ impl Movements {
     fn moved(&mut self, topic: usize, place: Place, from: usize, to: usize) {
         let mut source = from;
         if let Some(pair) = self.of.remove(&place) {
-            assert_eq!(pair.1, from, "a partition moves from where it is");
-            let pairs = self.by_topic.get_mut(&topic).expect("movements are kept twice");
-            let places = pairs.get_mut(&pair).expect("movements are kept twice");
+            assert_eq!(pair.1, from, "a move starts at the destination of the previous move");
+            let pairs = self.by_topic.get_mut(&topic).expect("every movement is also indexed by topic");
+            let places = pairs.get_mut(&pair).expect("every movement is also indexed by member pair");
             places.remove(&place);
             if places.is_empty() {
                 pairs.remove(&pair);
@@ -247,7 +248,8 @@ impl Movements {
         self.by_topic.entry(topic).or_default().entry((source, to)).or_default().insert(place);
     }
 
-    /// The partition to move in this one's stead: one of its topic that has moved the other way goes back.
+    /// Returns the partition to move instead of this one: if one of the same topic has moved in the opposite
+    /// direction, it moves back.
     fn actual(&self, topic: usize, place: Place, from: usize, to: usize) -> Place {
         let from = self.of.get(&place).map_or(from, |pair| pair.0);
         let back = self.by_topic.get(&topic).and_then(|pairs| pairs.get(&(to, from)));

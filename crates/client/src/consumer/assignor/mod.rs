@@ -1,4 +1,4 @@
-//! Who reads which partition: the assignors that a classic group's leader runs.
+//! Partition assignors, run by the leader of a classic group.
 //!
 //! Pure functions from topics and members to an assignment, with the results of Kafka's `RangeAssignor`,
 //! `RoundRobinAssignor`, `StickyAssignor` and `CooperativeStickyAssignor`. Where Kafka's result depends on the order of
@@ -23,25 +23,23 @@ use crate::event::TopicPartition;
 /// The racks of each partition's replicas, by topic. Topics without metadata are not in it.
 pub type Topics = SortedMap<Arc<str>, Vec<Vec<Arc<str>>>>;
 
-/// The partitions of each member, by member id. Every member is in it.
+/// Partitions of each member, by member id. Every member has an entry.
 pub type Assignment = SortedMap<Arc<str>, Vec<TopicPartition>>;
 
 /// A member as its subscription describes it (`ConsumerPartitionAssignor.Subscription`).
 #[derive(Clone, Debug, Default)]
 pub struct Member {
-    /// The member id.
     pub id: Arc<str>,
     /// `group.instance.id`.
     pub instance: Option<Arc<str>>,
-    /// What it subscribes to.
     pub topics: Vec<Arc<str>>,
-    /// What it owns.
+    /// Partitions that the member claims to own.
     pub owned: Vec<TopicPartition>,
-    /// The generation in which it owns that.
+    /// Generation in which the member owned them.
     pub generation: Option<i32>,
     /// `client.rack`.
     pub rack: Option<Arc<str>>,
-    /// What its assignor wrote to this one.
+    /// Assignor-specific data of the subscription.
     pub user_data: Option<Vec<u8>>,
 }
 
@@ -64,20 +62,21 @@ impl Member {
 /// `partition.assignment.strategy`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Assignor {
-    /// Of each topic a range of partitions; topics with as many partitions go together.
+    /// A contiguous range of each topic's partitions; topics with equal partition counts are co-partitioned.
     Range,
-    /// All partitions in turn.
+    /// All partitions, dealt to the members in turn.
     RoundRobin,
-    /// Balanced, and what a member has it keeps.
+    /// Balanced, and members keep their partitions where possible.
     Sticky,
-    /// The same without stopping the world: what moves is given up in one rebalance and taken in the next (KIP-429).
+    /// Like `Sticky`, but incremental: a moving partition is revoked in one rebalance and assigned in the
+    /// next (KIP-429).
     CooperativeSticky,
 }
 
 impl Assignor {
     const PACKAGE: &str = "org.apache.kafka.clients.consumer.";
 
-    /// From the name of its class.
+    /// Parses a fully qualified Java class name.
     pub fn of_class(class: &str) -> Option<Assignor> {
         match class.strip_prefix(Assignor::PACKAGE)? {
             "RangeAssignor" => Some(Assignor::Range),
@@ -98,12 +97,13 @@ impl Assignor {
         }
     }
 
-    /// Whether it can leave partitions with their owners during a rebalance.
+    /// Returns true if members may keep their partitions during a rebalance.
     pub fn is_cooperative(self) -> bool {
         self == Assignor::CooperativeSticky
     }
 
-    /// What it writes into this member's subscription, after the assignment of a generation, if there was one.
+    /// Returns the user data for this member's subscription, given its last assignment and generation, if
+    /// any.
     pub fn user_data(self, assigned: Option<(&[TopicPartition], i32)>) -> Option<Vec<u8>> {
         match self {
             Assignor::Range | Assignor::RoundRobin => None,
@@ -117,7 +117,7 @@ impl Assignor {
         }
     }
 
-    /// Assigns all partitions of all topics that anybody subscribes to.
+    /// Assigns all partitions of all subscribed topics.
     pub fn assign(self, topics: &Topics, members: &[Member]) -> Assignment {
         let is_wanted = |topic: &Arc<str>| members.iter().any(|member| member.topics.contains(topic));
         let wanted = topics.iter().filter(|(topic, partitions)| !partitions.is_empty() && is_wanted(topic));
@@ -128,7 +128,7 @@ impl Assignor {
             Assignor::Sticky => sticky::assign(&topics, members, sticky::Flavour::Eager).0,
             Assignor::CooperativeSticky => {
                 let (mut assignment, moving) = sticky::assign(&topics, members, sticky::Flavour::Cooperative);
-                // What moves must be given up by its owner before somebody else may have it.
+                // A moving partition must be revoked by its owner before another member can get it.
                 for (partition, taker) in moving {
                     let taken = assignment.get_mut(&taker).expect("every member is in the assignment");
                     taken.retain(|assigned| *assigned != partition);
@@ -139,7 +139,8 @@ impl Assignor {
     }
 }
 
-/// Whether racks matter: some member is in the rack of a replica, and not every partition has a replica in every rack.
+/// Returns true if rack-aware assignment applies: some member is in the rack of a replica, and not every
+/// partition has a replica in every rack.
 fn racks_matter<'a>(
     member_racks: &[&Arc<str>],
     partitions: impl Iterator<Item = &'a Vec<Arc<str>>> + Clone,

@@ -1,6 +1,7 @@
-//! `RangeAssignor.java`: of each topic the members in their order get consecutive partitions, the first ones one more
-//! where they do not divide evenly. With racks (KIP-881) a member first gets partitions that have a replica in its
-//! rack, as far as that does not cost balance; topics of equal members and partition counts stay together.
+//! `RangeAssignor.java`: for each topic, the sorted members get consecutive partitions, and the first members
+//! get one more if the count does not divide evenly. With racks (KIP-881), a member first gets partitions
+//! that have a replica in its rack, as long as balance is preserved; topics with the same subscribers and
+//! partition count stay co-partitioned.
 
 use alloc::sync::Arc;
 use alloc::vec;
@@ -9,20 +10,20 @@ use alloc::vec::Vec;
 use super::{Assignment, Member, Topics, racks_matter};
 use crate::event::TopicPartition;
 
-/// What is left to assign of a topic.
+/// Assignment progress of one topic.
 struct TopicState<'a> {
     topic: &'a Arc<str>,
     racks: &'a [Vec<Arc<str>>],
-    /// Its subscribers, as indices into the members in their order.
+    /// Subscribers, as indexes into the sorted members.
     consumers: Vec<usize>,
     needs_racks: bool,
-    /// By partition.
+    /// Indexed by partition.
     taken: Vec<bool>,
     left: usize,
-    /// By position in `consumers`.
+    /// Number of assigned partitions, indexed like `consumers`.
     counts: Vec<usize>,
     quota: usize,
-    /// So many members may still have one more than the quota.
+    /// Number of members that may still get one more than the quota.
     extras: usize,
 }
 
@@ -119,7 +120,8 @@ fn match_racks(states: &mut [TopicState<'_>], members: &[&Member], assignment: &
     }
 }
 
-/// The partitions of one number of all these topics go to one member, if there is one whose rack has a replica of each.
+/// Assigns the same partition number of all these topics to one member, if there is one whose rack has a
+/// replica of each.
 fn assign_together(
     states: &mut [TopicState<'_>],
     together: &[usize],

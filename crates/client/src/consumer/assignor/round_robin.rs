@@ -1,4 +1,5 @@
-//! `RoundRobinAssignor.java`: all partitions of all topics in turn to the members that subscribe to their topic.
+//! `RoundRobinAssignor.java`: deals all partitions of all topics in turn to the members subscribed to their
+//! topic.
 
 use alloc::vec::Vec;
 
@@ -12,7 +13,7 @@ pub(super) fn assign(topics: &Topics, members: &[Member]) -> Assignment {
     let mut turn = 0;
     for (topic, partitions) in topics {
         for partition in 0..partitions.len() as i32 {
-            // Topics that nobody subscribes to are not here, so that this ends.
+            // Terminates because topics without subscribers were filtered out.
             while !order[turn].topics.contains(topic) {
                 turn = (turn + 1) % order.len();
             }

@@ -1,9 +1,9 @@
-//! `AbstractStickyAssignor.java`: as balanced as can be, and with as few moves as that allows.
+//! `AbstractStickyAssignor.java`: the most balanced assignment, with as few moves as possible.
 //!
-//! When all members subscribe to the same topics, everybody keeps what it has up to its share, and the rest goes round
-//! ([`super::constrained`]); otherwise partitions are moved one by one as long as that improves the balance
-//! ([`super::general`]). What members say they own counts by generation: the latest wins, and what two claim in the
-//! same generation belongs to neither.
+//! If all members subscribe to the same topics, each keeps its partitions up to its quota and the rest are
+//! assigned round-robin ([`super::constrained`]). Otherwise partitions are moved one by one while that
+//! improves the balance ([`super::general`]). Ownership claims are ranked by generation: the latest wins, and
+//! a partition that two members claim in the same generation belongs to neither.
 
 use alloc::sync::Arc;
 use alloc::vec;
@@ -17,50 +17,49 @@ use crate::event::TopicPartition;
 
 pub(super) const DEFAULT_GENERATION: i32 = -1;
 
-/// Where members say what they own.
+/// Determines where members report the partitions they own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Flavour {
-    /// In the assignor's own data, since they have revoked everything.
+    /// In the assignor's user data, since the members have revoked everything.
     Eager,
-    /// In their subscription.
+    /// In the subscription.
     Cooperative,
 }
 
-/// A partition in the order of topics and numbers: what is computed with.
+/// Index of a partition among all partitions, ordered by topic and partition number.
 pub(super) type Place = usize;
 
-/// The problem in numbers. Members are in the order of their ids.
+/// Input of the assignor, with members, topics and partitions as indexes. Members are sorted by id.
 pub(super) struct Problem<'a> {
     pub members: Vec<&'a Member>,
-    /// The first place of each topic, and the end.
+    /// Index of each topic's first partition, followed by the total count.
     pub first: Vec<Place>,
-    /// The topic of each place.
+    /// Topic of each partition.
     pub topic_of: Vec<usize>,
-    /// The topics that each member subscribes to and that exist.
+    /// Existing topics that each member subscribes to.
     pub subscribed: Vec<Vec<usize>>,
-    /// What each member owns, as far as nobody has a better claim.
+    /// Partitions that each member owns after conflicting claims are resolved.
     pub owned: Vec<Vec<Place>>,
-    /// What two members of one generation claim.
+    /// Partitions claimed by two members of the same generation.
     pub disputed: SortedSet<Place>,
-    /// What each member says it owns, and in which generation.
+    /// Partitions that each member claims, and the generation of the claim.
     pub claims: Vec<(Vec<Place>, Option<i32>)>,
     pub max_generation: i32,
     pub racks: Racks<'a>,
 }
 
-/// The racks of members and partitions, if they matter.
+/// Racks of members and partitions, for rack-aware assignment.
 #[derive(Default)]
 pub(super) struct Racks<'a> {
-    /// By member; empty when racks do not matter.
+    /// Empty if the assignment is not rack-aware.
     pub of_member: Vec<Option<&'a Arc<str>>>,
-    /// By place; empty when racks do not matter.
+    /// Empty if the assignment is not rack-aware.
     pub of_place: Vec<&'a [Arc<str>]>,
-    /// How many members are in racks of a place, by place; empty when no member has a rack.
+    /// Number of members in the racks of each partition's replicas; empty if no member has a rack.
     pub consumers: Vec<usize>,
 }
 
 impl Racks<'_> {
-    /// Whether the assignment looks at racks.
     pub fn matter(&self) -> bool {
         !self.of_member.is_empty()
     }
@@ -69,13 +68,13 @@ impl Racks<'_> {
         self.matter() && self.of_member[member].is_some_and(|rack| !self.of_place[place].contains(rack))
     }
 
-    /// Whether the member is in a rack, and a replica of the place too.
+    /// Returns true if the member has a rack and the partition has a replica in it.
     pub fn same(&self, member: usize, place: Place) -> bool {
         self.matter() && self.of_member[member].is_some_and(|rack| self.of_place[place].contains(rack))
     }
 }
 
-/// The assignment, and of the partitions that change hands who takes them.
+/// Returns the assignment, and the new owner of each partition that changes owner.
 pub(super) fn assign(
     topics: &Topics,
     members: &[Member],
@@ -107,7 +106,7 @@ pub(super) fn assign(
 }
 
 impl<'a> Problem<'a> {
-    /// The problem, and whether all members subscribe to the same topics.
+    /// Returns the input, and whether all members subscribe to the same topics.
     fn new(
         topics: &'a Topics,
         names: &[&Arc<str>],
@@ -145,7 +144,6 @@ impl<'a> Problem<'a> {
         (problem, equal)
     }
 
-    /// The partitions of a topic.
     pub fn places(&self, topic: usize) -> core::ops::Range<Place> {
         self.first[topic]..self.first[topic + 1]
     }
@@ -157,7 +155,7 @@ impl<'a> Problem<'a> {
             topics.dedup();
             topics
         };
-        // As in Kafka, members before the first that subscribes to anything do not count.
+        // As in Kafka, members before the first one with a non-empty subscription are ignored.
         let mut subscriptions = self.members.iter().map(sorted).skip_while(Vec::is_empty);
         let first = subscriptions.next().unwrap_or_default();
         subscriptions.all(|other| other == first)
@@ -215,7 +213,7 @@ impl<'a> Racks<'a> {
     }
 }
 
-/// What changes hands, found by comparing.
+/// Finds the partitions that change owner by comparing the assignment with the claims.
 fn transferred(problem: &Problem<'_>, assigned: &[Vec<Place>]) -> Vec<(Place, usize)> {
     let mut claimed_by: Vec<Vec<usize>> = vec![Vec::new(); problem.topic_of.len()];
     for (member, (claims, _)) in problem.claims.iter().enumerate() {
@@ -232,7 +230,7 @@ fn transferred(problem: &Problem<'_>, assigned: &[Vec<Place>]) -> Vec<(Place, us
     moving
 }
 
-/// What a member says it owns.
+/// Returns the partitions that a member claims to own, and the generation of the claim.
 fn claimed(member: &Member, flavour: Flavour) -> (Vec<TopicPartition>, Option<i32>) {
     let data = member.user_data.as_deref();
     match flavour {
@@ -264,7 +262,7 @@ pub(super) fn encode(partitions: &[TopicPartition], generation: i32) -> Vec<u8> 
         partitions.iter().for_each(|&partition| w.i32(partition));
     }
     w.i32(generation);
-    w.into_bytes().expect("names of topics are short")
+    w.into_bytes().expect("topic names fit in a protocol string")
 }
 
 fn decode(data: &[u8]) -> Result<(Vec<TopicPartition>, Option<i32>), DecodeError> {

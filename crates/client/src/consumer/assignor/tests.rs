@@ -1,4 +1,4 @@
-//! Tables from what Kafka documents and tests, and properties over random groups.
+//! Table tests from Kafka's documentation and tests, and property tests over random groups.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -15,7 +15,8 @@ use crate::backoff::below;
 const ALL: [Assignor; 4] =
     [Assignor::Range, Assignor::RoundRobin, Assignor::Sticky, Assignor::CooperativeSticky];
 
-/// `t0:3 t1:2`, or with racks `t0:ab,bc,ca`: the racks of each partition's replicas, a letter each.
+/// Parses `t0:3 t1:2`, or with racks `t0:ab,bc,ca`: one letter for the rack of each replica of each
+/// partition.
 fn topics(text: &str) -> Topics {
     let topic = |word: &str| {
         let (name, partitions) = word.split_once(':').unwrap();
@@ -29,7 +30,7 @@ fn topics(text: &str) -> Topics {
     text.split_whitespace().map(topic).collect()
 }
 
-/// `a:t0,t1 b@rack:t1 c!instance:t0`.
+/// Parses `a:t0,t1 b@rack:t1 c!instance:t0`.
 fn members(text: &str) -> Vec<Member> {
     let member = |word: &str| {
         let (head, topics) = word.split_once(':').unwrap();
@@ -41,7 +42,7 @@ fn members(text: &str) -> Vec<Member> {
     text.split_whitespace().map(member).collect()
 }
 
-/// `a=t0-0,t0-1 b=`, in order.
+/// Formats an assignment as `a=t0-0,t0-1 b=`, sorted.
 fn shown(assignment: &Assignment) -> String {
     let one = |(id, partitions): (&Arc<str>, &Vec<TopicPartition>)| {
         let mut partitions = partitions.clone();
@@ -52,7 +53,7 @@ fn shown(assignment: &Assignment) -> String {
     assignment.iter().map(one).collect::<Vec<_>>().join(" ")
 }
 
-/// Members as they join again after they got this in that generation.
+/// Updates the members to rejoin after receiving `assignment` in `generation`.
 fn rejoin(assignor: Assignor, members: &mut [Member], assignment: &Assignment, generation: i32) {
     for member in members {
         let owned = assignment.get(&member.id).cloned().unwrap_or_default();
@@ -86,7 +87,7 @@ fn assigns_as_kafka_documents() {
         // Static members come first, by instance.
         (Range, "t0:3", "a:t0 b!2:t0 c!1:t0", "a=t0-2 b=t0-1 c=t0-0"),
         (RoundRobin, "t0:3", "a:t0 b!2:t0 c!1:t0", "a=t0-2 b=t0-1 c=t0-0"),
-        // More members than partitions, and topics that nobody wants or that are not there.
+        // More members than partitions, unsubscribed topics and missing topics.
         (Range, "t0:1 t1:4", "a:t0 b:t0 c:t0,t9", "a=t0-0 b= c="),
         (Sticky, "t0:1 t1:4", "a:t0 b:t0 c:t0", "a=t0-0 b= c="),
         (CooperativeSticky, "", "a:t0", "a="),
@@ -100,18 +101,18 @@ fn assigns_as_kafka_documents() {
 #[test]
 fn range_looks_at_racks_where_that_keeps_the_balance() {
     let cases = [
-        // Everybody reads nearby.
+        // Every member reads from its own rack.
         ("t0:a,b,c", "x@c:t0 y@b:t0 z@a:t0", "x=t0-2 y=t0-1 z=t0-0"),
         // A replica in every rack: there is nothing to gain.
         ("t0:abc,abc,abc", "x@c:t0 y@b:t0 z@a:t0", "x=t0-0 y=t0-1 z=t0-2"),
-        // Nobody is near.
+        // No member is in a replica's rack.
         ("t0:a,b", "x@c:t0 y@d:t0", "x=t0-0 y=t0-1"),
         // Balance comes first.
         ("t0:a,a,a,b", "x@a:t0 y@b:t0", "x=t0-0,t0-1 y=t0-2,t0-3"),
-        // Topics of as many partitions stay together.
+        // Topics with equal partition counts stay co-partitioned.
         ("t0:a,b t1:a,b", "x@b:t0,t1 y@a:t0,t1", "x=t0-1,t1-1 y=t0-0,t1-0"),
         ("t0:a,b t1:b,a", "x@b:t0,t1 y@a:t0,t1", "x=t0-0,t1-0 y=t0-1,t1-1"),
-        // Who has no rack takes anything.
+        // A member without a rack takes any partition.
         ("t0:a,b", "x:t0 y@a:t0", "x=t0-0 y=t0-1"),
     ];
     for (given, group, expected) in cases {
@@ -126,12 +127,12 @@ fn sticky_members_keep_what_they_have() {
         let given = topics("t0:2 t1:2 t2:2 t3:2");
         let mut group = members("C0:t0,t1,t2,t3 C1:t0,t1,t2,t3 C2:t0,t1,t2,t3");
         let first = assignor.assign(&given, &group);
-        // C1 is gone: the others keep what they have, and its partitions go round.
+        // C1 leaves: the others keep their partitions, and C1's are assigned round-robin.
         group.remove(1);
         rejoin(assignor, &mut group, &first, 1);
         let second = assignor.assign(&given, &group);
         assert_eq!(shown(&second), "C0=t0-0,t0-1,t1-1,t3-0 C2=t1-0,t2-0,t2-1,t3-1", "{assignor:?}");
-        // A third comes: what it gets is first given up by the others, if they cooperate.
+        // A third member joins: with the cooperative protocol, the others first revoke its partitions.
         rejoin(assignor, &mut group, &second, 2);
         group.extend(members("C9:t0,t1,t2,t3"));
         let third = assignor.assign(&given, &group);
@@ -161,7 +162,7 @@ fn the_latest_generation_owns_and_disputes_belong_to_nobody() {
     };
     let assign = |group: &[Member]| shown(&Assignor::CooperativeSticky.assign(&given, group));
     assert_eq!(assign(&[own("a", 1, &[0, 1]), own("b", 2, &[0])]), "a=t0-1 b=t0-0");
-    // Both claim it in one generation: it is taken from both before anybody gets it.
+    // Both claim the partition in one generation: it is revoked from both before it is reassigned.
     assert_eq!(assign(&[own("a", 2, &[0]), own("b", 2, &[0])]), "a= b=t0-1");
 }
 
@@ -209,7 +210,8 @@ fn sticky_groups_settle_and_move_no_more_than_they_must() {
     }
 }
 
-/// Rebalances until nothing is waiting to be given up; nobody ever gets what another one has.
+/// Rebalances until no revocation is pending, checking that no member gets a partition that another still
+/// owns.
 fn settle(assignor: Assignor, given: &Topics, group: &mut [Member], generation: i32) -> Assignment {
     let mut assignment = assignor.assign(given, group);
     for round in 1..5 {
@@ -251,7 +253,7 @@ fn change(rng: &mut Rng, given: &mut Topics, group: &mut Vec<Member>, equal: boo
     }
 }
 
-/// With equal members nobody loses a partition unless it had more than its share.
+/// Checks that, with equal subscriptions, a member loses a partition only if it exceeded its quota.
 fn check_stickiness(given: &Topics, before: &Assignment, after: &Assignment, name: &str) {
     let partitions: usize = after.values().map(Vec::len).sum();
     let share = partitions.div_ceil(after.len());

@@ -1,4 +1,4 @@
-//! Membership by the classic protocol: the states, what makes a member rejoin, heartbeats, and leaving.
+//! Membership in the classic protocol: states, rejoin triggers, heartbeats and leaving.
 
 use alloc::borrow::Cow;
 use alloc::format;
@@ -22,11 +22,11 @@ use crate::event::{ClientEvent, TopicPartition};
 use crate::io::Outputs;
 use crate::net::{Done, Outcome, SendOptions};
 
-/// The first version of LeaveGroup that names several members, with reasons from 5 on.
+/// First version of LeaveGroup with a list of members; reasons were added in version 5.
 const FIRST_LEAVE_WITH_MEMBERS: i16 = 3;
 const FIRST_LEAVE_WITH_REASON: i16 = 5;
 
-/// Which generation of which member, by which assignor.
+/// Generation id, member id and selected assignor.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::consumer) struct Generation {
     pub id: i32,
@@ -50,9 +50,9 @@ impl Generation {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::consumer) enum State {
     Unjoined,
-    /// JoinGroup is under way.
+    /// JoinGroup is in flight.
     Preparing,
-    /// SyncGroup is under way.
+    /// SyncGroup is in flight.
     Completing,
     Stable,
 }
@@ -63,23 +63,23 @@ impl State {
     }
 }
 
-/// What must be done before JoinGroup (`onJoinPrepare`).
+/// Progress of the work before JoinGroup (`onJoinPrepare`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::consumer) enum Prepare {
     No,
-    /// Offsets are to be committed at that time, or at once.
+    /// Offsets are to be committed at `at`, which may be now.
     Commit {
         at: Instant,
         until: Instant,
     },
-    /// They are being committed.
+    /// The commit is in progress.
     Committing {
         until: Instant,
     },
     Committed,
 }
 
-/// A member, or who wants to be one.
+/// State of a member or prospective member of a classic group.
 #[derive(Clone, Debug)]
 pub(in crate::consumer) struct Classic {
     pub state: State,
@@ -93,25 +93,25 @@ pub(in crate::consumer) struct Classic {
     pub join_at: Instant,
     pub leading: Option<Leading>,
     pub is_leader: bool,
-    /// The last JoinGroup response that made it the leader had `skipAssignment`.
+    /// True if the last JoinGroup response that made this member the leader had `skipAssignment`.
     pub skipped_assignment: bool,
-    /// The subscription with which it joined.
+    /// The subscription sent in the last JoinGroup.
     pub joined_topics: Option<Arc<SortedSet<Arc<str>>>>,
-    /// All topics of the group, if it leads.
+    /// All topics of the group; only set on the leader.
     pub group_topics: SortedSet<Arc<str>>,
-    /// What the leader's assignment rests on, and what is known now.
+    /// Metadata on which the leader based its assignment, and the current metadata.
     pub assignment_snapshot: Option<Arc<Snapshot>>,
     pub snapshot: Option<Arc<Snapshot>>,
-    /// The answers that the metadata must have before a pattern's member rejoins.
+    /// A pattern subscriber rejoins only once the metadata update count exceeds this value.
     pub fresh_after: Option<u64>,
-    /// What the last assignment gave, for sticky assignors.
+    /// Last assignment and its generation, for sticky assignors.
     pub assigned: Option<(Vec<TopicPartition>, i32)>,
-    /// Heartbeats are sent (Kafka's heartbeat thread is enabled).
+    /// True while Kafka's heartbeat thread would be enabled.
     pub beats: bool,
     pub heartbeat_at: Instant,
     pub session_until: Instant,
     pub heartbeat_failures: u32,
-    /// What ended the heartbeats; the next poll throws it.
+    /// Error that stopped the heartbeats; the next poll returns it.
     pub failed: Option<ClientError>,
 }
 
@@ -144,7 +144,7 @@ impl Classic {
         }
     }
 
-    /// The generation, if the member is in a group that is not being rebalanced as far as it knows.
+    /// Returns the generation, unless the member is unjoined or knows of a rebalance.
     pub fn stable_generation(&self) -> Option<&Generation> {
         (self.state == State::Stable).then_some(&self.generation)
     }
@@ -159,13 +159,13 @@ impl Classic {
         self.rejoin_needed = true;
     }
 
-    /// The member begins again, as another member if its id is reset too.
+    /// Resets the generation, and the member id too if `reset_member` is set.
     pub fn reset(&mut self, reason: &str, reset_member: bool) {
         self.state = State::Unjoined;
         let member = if reset_member { "".into() } else { self.generation.member.clone() };
         self.generation = Generation { id: Generation::NO_ID, member, protocol: None };
         if self.leading.take().is_some() {
-            // It had not sent its assignment yet: there is no answer to wait for.
+            // The leader had not sent its assignment yet, so no response is outstanding.
             self.joining = Joining::No;
         }
         self.request_rejoin(reason);
@@ -183,7 +183,7 @@ impl Classic {
 }
 
 impl Consumer {
-    /// What a poll does about membership. Whether the member is up to date.
+    /// Runs the membership part of a poll. Returns true if the member is up to date.
     pub(super) fn poll_classic(&mut self, now: Now, out: &mut Outputs) -> bool {
         if let Some(error) = self.group_mut().classic().failed.take() {
             self.fail(error);
@@ -201,7 +201,7 @@ impl Consumer {
         self.join_if_needed(now, out)
     }
 
-    /// Rejoining with a pattern begins with fresh metadata.
+    /// Returns true once metadata has been refreshed, which a pattern subscriber needs before it rejoins.
     fn pattern_is_fresh(&mut self) -> bool {
         let updates = self.net.metadata.updates();
         let group = self.group.as_mut().expect("only a consumer with a group.id gets here");
@@ -216,7 +216,7 @@ impl Consumer {
         false
     }
 
-    /// Whether the member must rejoin, or is about to.
+    /// Returns true if the member must rejoin or is already rejoining.
     pub(super) fn needs_rejoin(&mut self) -> bool {
         let group = self.group.as_mut().expect("only a consumer with a group.id gets here");
         let Membership::Classic(classic) = &mut group.membership else { return false };
@@ -260,7 +260,7 @@ impl Consumer {
             return;
         }
         if session_until <= now {
-            // It has been silent for too long: perhaps another broker answers.
+            // The session timed out without a response: the coordinator may have moved.
             self.coordinator_unknown(now, out);
             self.group_mut().classic().session_until = now + self.config.session_timeout;
             self.knows_coordinator(now, out);
@@ -284,7 +284,7 @@ impl Consumer {
         let group = self.group_mut();
         let wakes = match &group.membership {
             Membership::Classic(classic) => {
-                // A heartbeat that is due waits for its connection, which wakes it.
+                // An overdue heartbeat is waiting for its connection, whose event wakes the consumer.
                 let beat = Some(classic.heartbeat_at).filter(|&at| at > now);
                 [beat, Some(classic.session_until), poll_until]
             }
@@ -370,7 +370,7 @@ impl Consumer {
                 self.coordinator_unknown(now, out);
                 refused()
             }
-            // The coordinator heard it: the session goes on.
+            // The coordinator received the heartbeat, so the session continues.
             ErrorCode::REBALANCE_IN_PROGRESS => {
                 if classic.state == State::Stable {
                     classic.request_rejoin("group is already rebalancing");
@@ -394,7 +394,7 @@ impl Consumer {
 
     // --- leaving
 
-    /// Leaves the group if this member may, and begins again.
+    /// Leaves the group unless the member is static, and resets the generation.
     pub(super) fn leave_group(&mut self, now: Instant, reason: &str, out: &mut Outputs) {
         let group = self.group_mut();
         let is_dynamic = group.instance.is_none();

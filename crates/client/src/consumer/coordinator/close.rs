@@ -1,4 +1,4 @@
-//! Closing: a last commit, leaving the group, and no more than that.
+//! Closing a consumer with a group: a final commit, then leaving the group.
 
 use alloc::vec::Vec;
 
@@ -13,7 +13,6 @@ use crate::io::Outputs;
 /// `KafkaConsumer.DEFAULT_CLOSE_TIMEOUT_MS`.
 pub(super) const TIMEOUT: Nanos = Nanos::from_millis(30_000);
 
-/// How far closing has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::consumer) enum Closing {
     No,
@@ -21,7 +20,7 @@ pub(in crate::consumer) enum Closing {
     Committing {
         until: Instant,
     },
-    /// The member leaves as soon as it can, and then waits for what is in flight.
+    /// The member leaves as soon as it can, then waits for requests in flight.
     Leaving {
         until: Instant,
     },
@@ -52,7 +51,7 @@ impl Consumer {
             group.closing = Closing::Leaving { until };
         }
         group.wake_at(until);
-        // Commits that the application began come first.
+        // Commits started by the application complete first.
         let is_committing = group.commits.in_flight > 0 || !group.commits.waiting.is_empty();
         if matches!(group.closing, Closing::Committing { .. }) || is_committing && until > now.mono {
             return;

@@ -1,8 +1,9 @@
-//! Committing offsets (`ConsumerCoordinator.sendOffsetCommitRequest` and what calls it).
+//! Offset commits (`ConsumerCoordinator.sendOffsetCommitRequest` and its callers).
 //!
-//! Each commit says who wants it, which decides what a failure means: an application's synchronous commit and the one
-//! at the end are tried again while time is left, an automatic one again soon with newer offsets, an asynchronous one
-//! not at all. A member commits as its generation or epoch; a consumer without a subscription as nobody.
+//! The purpose of a commit decides how a failure is handled. A synchronous commit and the commit on close are
+//! retried until their deadline, an auto-commit is soon repeated with newer offsets, and an asynchronous
+//! commit is not retried. A member commits with its generation or epoch; a consumer without a subscription
+//! commits without either.
 
 use alloc::borrow::Cow;
 use alloc::format;
@@ -26,71 +27,70 @@ use crate::event::{ClientEvent, TopicPartition};
 use crate::io::Outputs;
 use crate::net::{Done, Outcome, SendOptions};
 
-/// The latest version that names topics.
+/// Last version that identifies topics by name.
 const LAST_WITH_NAMES: i16 = 9;
 
-/// Who wants a commit.
+/// Reason for a commit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::consumer) enum Purpose {
     /// `commitSync`.
     Sync,
     /// `commitAsync`.
     Async,
-    /// `auto.commit.interval.ms` is over.
+    /// `auto.commit.interval.ms` has elapsed.
     Auto,
-    /// A rebalance is about to take partitions away.
+    /// A rebalance is about to revoke partitions.
     Prepare,
-    /// The consumer closes.
+    /// The consumer is closing.
     Close,
 }
 
 impl Purpose {
-    /// The application did not ask for it.
+    /// Returns true if the application did not request the commit.
     fn is_automatic(self) -> bool {
         matches!(self, Purpose::Auto | Purpose::Prepare)
     }
 }
 
-/// A commit that is to be made or under way.
+/// A commit that is queued or in flight.
 #[derive(Clone, Debug)]
 pub(in crate::consumer) struct Commit {
     pub purpose: Purpose,
     pub offsets: Vec<(TopicPartition, OffsetAndMetadata)>,
-    /// Until when it is tried again.
+    /// End of retries.
     pub until: Instant,
-    /// How long that is.
+    /// Time from the start of the commit to `deadline`.
     pub patience: Nanos,
     pub retry_at: Instant,
     pub failures: u32,
-    /// As whom it was sent.
+    /// Generation with which the request was sent.
     pub sent_as: Generation,
 }
 
-/// The commits of a consumer.
 #[derive(Clone, Debug, Default)]
 pub(in crate::consumer) struct Commits {
     pub waiting: Vec<Commit>,
     /// Asynchronous commits in flight, automatic ones included.
     pub in_flight: usize,
     sync_pending: bool,
-    /// A commit that nobody asked for is under way: one at its time, or before a rebalance.
+    /// True while an automatic commit (periodic, or before a rebalance) is in progress.
     automatic: bool,
-    /// Until when a commit is tried again that a rebalance waits for, once it has failed.
+    /// Retry deadline of a failed commit that is blocking a rebalance.
     held_until: Option<Instant>,
     pub result: Option<Result<(), ClientError>>,
-    /// An asynchronous commit found the member fenced: polls fail from now on.
+    /// True once an asynchronous commit has found the member fenced; all later polls fail.
     pub fenced: bool,
 }
 
 impl Commits {
-    /// The application is in `commitSync`.
+    /// Returns true while the application is in `commitSync`.
     pub fn is_sync_pending(&self) -> bool {
         self.sync_pending
     }
 }
 
 impl Consumer {
-    /// When it gives up a commit that has failed, and that must come before the partitions that it gives up.
+    /// Returns the retry deadline of a failed commit that must complete before partitions are revoked.
     pub fn gives_up_at(&self) -> Option<Instant> {
         self.group.as_ref()?.commits.held_until
     }
@@ -141,8 +141,8 @@ impl Consumer {
             let at = group.auto_commit_at;
             return group.wake_at(at);
         }
-        // The consumer protocol's client has one under way at most, so that none overtakes another that is tried again, and
-        // begins none while it does not know its coordinator.
+        // With the consumer protocol, at most one auto-commit is in progress, so that none overtakes a retry,
+        // and none starts while the coordinator is unknown.
         let modern = matches!(group.membership, Membership::Modern(_));
         if modern && (group.commits.automatic || group.finder.node.is_none()) {
             return;
@@ -150,14 +150,15 @@ impl Consumer {
         group.auto_commit_at = now + interval;
         let at = group.auto_commit_at;
         group.wake_at(at);
-        // One that still waits for its coordinator has failed in Kafka with the connection, and this one takes its place:
-        // otherwise a consumer that was cut off for long comes back with one for each interval.
+        // An auto-commit that is still waiting for the coordinator is replaced; in Kafka it would have failed
+        // with the connection. Otherwise a consumer that was disconnected for long would send one for each
+        // missed interval.
         group.commits.waiting.retain(|waiting| waiting.purpose != Purpose::Auto);
         let offsets = self.all_consumed();
         self.begin_commit(now, Purpose::Auto, offsets, out);
     }
 
-    /// Sends what waits, as far as it can be.
+    /// Sends the queued commits that can be sent now.
     pub(super) fn send_commits(&mut self, now: Instant, out: &mut Outputs) {
         if self.group_mut().commits.waiting.is_empty() {
             return;
@@ -221,7 +222,7 @@ impl Consumer {
         group.commits.waiting.push(commit);
     }
 
-    /// As whom the consumer may commit now.
+    /// Returns the generation with which the consumer may commit now.
     fn commit_as(&mut self, purpose: Purpose) -> Result<Generation, ClientError> {
         let group = self.group_mut();
         match &group.membership {
@@ -271,7 +272,7 @@ impl Consumer {
         (topics, has_ids)
     }
 
-    // --- answers
+    // --- responses
 
     pub(in crate::consumer) fn commit_done(
         &mut self,
@@ -366,7 +367,7 @@ impl Consumer {
         }
     }
 
-    /// The coordinator does not know the member, or not in this generation.
+    /// Handles an error which means that the coordinator does not know the member, or not in this generation.
     fn commit_of_no_member(&mut self, commit: &Commit, error: ErrorCode) -> ClientError {
         let Membership::Classic(classic) = &mut self.group_mut().membership else {
             return commit_failed(error, COMMIT_FAILED);
@@ -415,15 +416,15 @@ impl Consumer {
         self.committed(now, commit, Err(error), out);
     }
 
-    /// Commits that have not left fail, since it cannot be found out where to send them; those that are tried again
-    /// wait.
+    /// Fails the unsent commits because the coordinator lookup failed. Commits that are retried are queued
+    /// again.
     pub(super) fn fail_unsent_commits(&mut self, now: Instant, error: &ClientError, out: &mut Outputs) {
         for commit in core::mem::take(&mut self.group_mut().commits.waiting) {
             self.committed(now, commit, Err(error.clone()), out);
         }
     }
 
-    /// A commit ended, or is to be tried again.
+    /// Completes a commit, or schedules its retry.
     fn committed(
         &mut self,
         now: Instant,
@@ -438,7 +439,7 @@ impl Consumer {
             || stale && commit.purpose == Purpose::Prepare;
         let tries_again = match commit.purpose {
             Purpose::Sync | Purpose::Close => true,
-            // In the classic protocol the rebalance that wants it begins again.
+            // In the classic protocol, the rebalance starts the commit again.
             Purpose::Prepare => {
                 let gone = (result.as_ref()).is_err_and(|e| e.code == ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
                 !gone && matches!(group.membership, Membership::Modern(_))
@@ -447,7 +448,7 @@ impl Consumer {
         };
         if retriable && tries_again && commit.until > now {
             if commit.purpose == Purpose::Prepare {
-                // Commits at regular times go on meanwhile: what it named first may be behind them by now.
+                // Periodic commits continue meanwhile, so the original offsets may be stale by now.
                 commit.offsets = self.all_consumed();
             }
             commit.retry_at = now + backoff.after(commit.failures, &mut self.rng);
@@ -469,7 +470,7 @@ impl Consumer {
         match &result {
             Ok(()) if offsets.is_empty() => {}
             Ok(()) => out.event(|| ClientEvent::OffsetsCommitted { group: id, offsets }),
-            // It is made again with what is consumed by then.
+            // The commit will be repeated with the offsets consumed by then.
             Err(_) if retriable && matches!(commit.purpose, Purpose::Auto | Purpose::Prepare) => {}
             Err(error) => {
                 out.event(|| ClientEvent::CommitFailed { group: id, error: error.code.name(), offsets });
@@ -509,7 +510,7 @@ impl Consumer {
     }
 }
 
-/// `CommitFailedException` with its own text.
+/// Default message of `CommitFailedException`.
 const COMMIT_FAILED: &str = "Commit cannot be completed since the group has already rebalanced and assigned the \
     partitions to another member. This means that the time between subsequent calls to poll() was longer than the \
     configured max.poll.interval.ms, which typically implies that the poll loop is spending too much time message \

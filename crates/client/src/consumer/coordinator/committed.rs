@@ -1,7 +1,7 @@
-//! Committed offsets: where partitions of a group begin, and what the application asks for (OffsetFetch).
+//! Fetching committed offsets (OffsetFetch), to initialize positions or on behalf of the application.
 //!
-//! Only stable offsets count, as since Kafka 2.5: while a transaction with offsets is open, or a commit is not
-//! replicated yet, the answer is UNSTABLE_OFFSET_COMMIT, and the question is asked again.
+//! Only stable offsets are accepted, as in Kafka since 2.5: while a transaction with offsets is open or a
+//! commit is not yet replicated, the response is UNSTABLE_OFFSET_COMMIT and the request is retried.
 
 use alloc::borrow::Cow;
 use alloc::format;
@@ -28,26 +28,25 @@ use crate::event::{ClientEvent, ResetReason, TopicPartition};
 use crate::io::Outputs;
 use crate::net::{Done, Outcome, SendOptions};
 
-/// The first version that asks for several groups, and the latest that names topics.
+/// First version that batches groups, and last version that identifies topics by name.
 const FIRST_WITH_GROUPS: i16 = 8;
 const LAST_WITH_NAMES: i16 = 9;
 const FIRST_WITH_STABLE: i16 = 7;
 
 type Found = SortedMap<TopicPartition, Option<OffsetAndMetadata>>;
 
-/// Who asks for committed offsets.
+/// Reason for an OffsetFetch request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::consumer) enum Asked {
-    /// Partitions that have no position yet.
+    /// To initialize partitions that have no position yet.
     Positions(Vec<Key>),
-    /// The application.
+    /// The application requested the committed offsets.
     Application(Vec<TopicPartition>),
 }
 
-/// Questions about committed offsets.
+/// State of the OffsetFetch requests.
 #[derive(Clone, Debug, Default)]
 pub(in crate::consumer) struct Questions {
-    /// A question for positions is under way.
     positions_asked: bool,
     wanted: Vec<TopicPartition>,
     wanted_asked: bool,
@@ -64,7 +63,8 @@ impl Consumer {
         questions.found = if partitions.is_empty() { Some(Vec::new()) } else { None };
     }
 
-    /// Asks where partitions begin that have no position, and what the application wants to know.
+    /// Fetches the committed offsets of partitions without a position, and those that the application
+    /// requested.
     pub(super) fn send_questions(&mut self, now: Instant, out: &mut Outputs) {
         let may_ask = self.may_ask_positions();
         let group = self.group.as_mut().expect("only a consumer with a group.id gets here");
@@ -97,7 +97,7 @@ impl Consumer {
         }
     }
 
-    /// A member that is about to give its partitions up does not look for positions.
+    /// Returns false if no partition lacks a position, or if the member is about to revoke its partitions.
     fn may_ask_positions(&mut self) -> bool {
         if self.unsettled.is_empty() {
             return false;
@@ -224,7 +224,7 @@ impl Consumer {
         questions.failures = questions.failures.saturating_add(1);
     }
 
-    /// A member of KIP-848 that was fenced, or has a new epoch, asks again.
+    /// Returns true if a KIP-848 member was fenced or has a new epoch; the request is then retried.
     fn is_stale_epoch(&mut self, error: ErrorCode) -> bool {
         matches!(self.group_mut().membership, Membership::Modern(_))
             && matches!(error, ErrorCode::STALE_MEMBER_EPOCH | ErrorCode::UNKNOWN_MEMBER_ID)
@@ -260,7 +260,7 @@ impl Consumer {
         }
     }
 
-    /// The error of the whole answer, and the offsets in it.
+    /// Returns the top-level error and the offsets of a response.
     fn committed_offsets(
         &self,
         response: &OffsetFetchResponse<'_>,
@@ -313,7 +313,7 @@ impl Consumer {
         (error, refused.map_or(Ok(found), Err))
     }
 
-    /// Partitions go on where the group has committed, or else where `auto.offset.reset` says.
+    /// Seeks partitions to their committed offsets, or resets them according to `auto.offset.reset`.
     fn begin_at_committed(&mut self, keys: &[Key], found: &Found, out: &mut Outputs) {
         let mut undefined = Vec::new();
         let mutants = self.config.common.mutants;
@@ -323,7 +323,7 @@ impl Consumer {
             if state.state != FetchState::Initializing {
                 continue;
             }
-            // An answer that does not speak of it is none.
+            // A partition missing from the response stays uninitialized.
             let Some(committed) = found.get(&state.partition) else { continue };
             match (committed, ResetTo::of(self.config.reset)) {
                 (Some(committed), _) => {
@@ -333,7 +333,8 @@ impl Consumer {
                         epoch,
                         current: LeaderAndEpoch { leader: None, epoch: -1 },
                     });
-                    // The leader may have lost what was committed: it is asked, if an epoch was committed.
+                    // The leader may have lost the committed offset, so the position is validated if an epoch
+                    // was committed.
                     state.leader_is(current, mutants);
                     let (partition, reason) = (state.partition.clone(), ResetReason::Committed);
                     out.event(|| ClientEvent::PositionReset { partition, from: None, to: offset, reason });

@@ -1,14 +1,15 @@
-//! Membership by the consumer protocol of KIP-848 (`ConsumerMembershipManager.java`,
+//! Membership in the consumer protocol of KIP-848 (`ConsumerMembershipManager.java`,
 //! `ConsumerHeartbeatRequestManager.java`).
 //!
-//! The member chooses its id, says what it subscribes to, and hears in the answers to its heartbeats which partitions
-//! it shall have. It then gives up what it must, committing before, takes the rest, and tells so with its next
-//! heartbeat, which comes at once. A member that the coordinator fences has lost everything and joins anew; one whose
-//! application stays away for `max.poll.interval.ms` leaves, and joins anew when it polls again.
+//! The member chooses its id, sends its subscription, and receives its target assignment in heartbeat
+//! responses. It then commits, revokes the partitions it loses, adds the new ones, and acknowledges with an
+//! immediate heartbeat. A fenced member loses all partitions and rejoins. A member whose application does not
+//! poll for `max.poll.interval.ms` leaves, and rejoins at the next poll.
 //!
-//! An assignment is applied only while the application is in `poll` (`PartitionsAssignedEvent`): whatever it does between
-//! two polls, a commit that is tried again included, is over by then. So a member that was fenced during `commitSync` and
-//! gets its partitions back reads their committed offsets after that commit.
+//! An assignment is applied only while the application is in `poll` (`PartitionsAssignedEvent`), so anything
+//! the application does between two polls, including a retried commit, has finished by then. A member that
+//! was fenced during `commitSync` and gets its partitions back therefore reads their committed offsets after
+//! that commit.
 
 use alloc::borrow::Cow;
 use alloc::format;
@@ -34,46 +35,46 @@ use crate::event::{ClientEvent, TopicPartition};
 use crate::io::Outputs;
 use crate::net::{Done, Outcome, SendOptions};
 
-/// The epoch of who joins, of who leaves, and of a static member that may come back.
+/// Special member epochs: joining, leaving, and leaving as a static member that may return.
 const JOIN_EPOCH: i32 = 0;
 const LEAVE_EPOCH: i32 = -1;
 const LEAVE_STATIC_EPOCH: i32 = -2;
 
-/// `MemberState.java`, as far as it lasts.
+/// `MemberState.java` without its transient states.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::consumer) enum State {
-    /// It has not subscribed, or has left.
+    /// Not subscribed yet, or left the group.
     Unsubscribed,
     Joining,
-    /// It has been told of an assignment that it has not.
+    /// The target assignment differs from the current one.
     Reconciling,
-    /// It has taken an assignment over, and says so with the next heartbeat.
+    /// An assignment was applied, and the next heartbeat acknowledges it.
     Acknowledging,
     Stable,
-    /// It left because the application stays away.
+    /// Left the group because the application stopped polling.
     Stale,
-    /// An error that no retry helps with.
+    /// Stopped by a non-retriable error.
     Fatal,
 }
 
-/// What the next assignment waits for.
+/// Progress of the commit that precedes the next assignment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Reconciling {
     No,
     /// Offsets are being committed.
     Committing(Local),
-    /// They are committed, or cannot be.
+    /// The commit has succeeded or finally failed.
     Committed(Local),
 }
 
-/// An assignment, counted: to take the same one over again is a change, too.
+/// An assignment with a local epoch, so that receiving the same partitions again also counts as a change.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Local {
     epoch: u64,
     partitions: SortedMap<Uuid, SortedSet<i32>>,
 }
 
-/// What the coordinator has heard, and need not hear again.
+/// Heartbeat fields that were already sent and can be omitted.
 #[derive(Clone, Debug, Default)]
 struct Sent {
     timeout: bool,
@@ -83,16 +84,16 @@ struct Sent {
     assignment: Option<Option<Local>>,
 }
 
-/// What came with a heartbeat.
+/// Kind of a heartbeat request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::consumer) enum Beat {
-    /// As a member, since it has joined so many times.
+    /// Regular heartbeat, with the member's join count when it was sent.
     Member(u32),
-    /// To leave: whatever the answer is, the member is gone.
+    /// Leaves the group; the member is gone regardless of the response.
     Leave,
 }
 
-/// A member, or who wants to be one.
+/// State of a member or prospective member of a KIP-848 group.
 #[derive(Clone, Debug)]
 pub(in crate::consumer) struct Modern {
     member: Arc<str>,
@@ -108,7 +109,7 @@ pub(in crate::consumer) struct Modern {
     retry_at: Instant,
     failures: u32,
     subscription_changed: bool,
-    /// How often it has joined: answers from before count for nothing.
+    /// Number of joins so far; responses from an earlier join are ignored.
     joins: u32,
 }
 
@@ -118,7 +119,7 @@ impl Modern {
             let mut bytes = [0; 16];
             rng.fill_bytes(&mut bytes);
             let text = Uuid::from_random(bytes).to_text();
-            // A tool would take it for an option.
+            // A command-line tool would mistake such an id for an option.
             if !text.starts_with('-') {
                 break text;
             }
@@ -141,17 +142,17 @@ impl Modern {
         }
     }
 
-    /// The next poll joins, if it has not yet; a member tells with its next heartbeat.
+    /// Makes the next poll join if necessary; a member sends the change with its next heartbeat.
     pub fn subscription_changed(&mut self) {
         self.subscription_changed = true;
     }
 
-    /// Whether the coordinator has given it an epoch.
+    /// Returns true if the coordinator has assigned an epoch.
     pub fn is_member(&self) -> bool {
         self.epoch > 0
     }
 
-    /// Commits of a member name its epoch.
+    /// Returns the member id and, for a member, its epoch.
     pub fn commit_as(&self, _purpose: Purpose) -> Result<Generation, ClientError> {
         let id = if self.is_member() { self.epoch } else { Generation::NO_ID };
         Ok(Generation { id, member: self.member.clone(), protocol: None })
@@ -194,9 +195,9 @@ impl Consumer {
         self.group_mut().modern()
     }
 
-    /// What a poll does about membership. Whether offsets may be committed.
+    /// Runs the membership part of a poll. Returns true if offsets may be committed.
     pub(super) fn poll_modern(&mut self, now: Now, out: &mut Outputs) -> bool {
-        // What a client's pattern means is known only once the metadata are.
+        // A client-side pattern can be resolved only once there is metadata.
         let is_known = self.pattern.is_none() || self.net.metadata.updates() > 0;
         let modern = self.modern();
         if modern.state == State::Stale {
@@ -212,7 +213,7 @@ impl Consumer {
         true
     }
 
-    /// Heartbeats, and what they brought.
+    /// Sends heartbeats and reconciles the assignment they returned.
     pub(super) fn drive_modern(&mut self, now: Instant, out: &mut Outputs) {
         self.reconcile(now, false, out);
         if self.modern().is_out() {
@@ -235,7 +236,7 @@ impl Consumer {
         if due > now {
             return group.wake_at(due);
         }
-        // Without a connection, getting one wakes it.
+        // Without a connection, the connection event wakes the consumer.
         if let Some(node) = self.coordinator(now, out) {
             let joins = self.modern().joins;
             self.send_consumer_heartbeat(now, node, Beat::Member(joins), out);
@@ -339,7 +340,7 @@ impl Consumer {
         self.heartbeat_again(now);
     }
 
-    /// The heartbeat is repeated after a backoff, with everything that the coordinator should know.
+    /// Schedules a full heartbeat, with all fields, after a backoff.
     fn heartbeat_again(&mut self, now: Instant) {
         let backoff = self.config.common.retry_backoff;
         let group = self.group.as_mut().expect("only a consumer with a group.id gets here");
@@ -369,7 +370,7 @@ impl Consumer {
             modern.interval = interval;
             modern.heartbeat_at = now + interval;
         }
-        // An answer to a heartbeat from before the member left, or joined anew.
+        // Response to a heartbeat sent before the member left or rejoined.
         if modern.is_out() || response.member_epoch < 0 {
             return;
         }
@@ -457,9 +458,9 @@ impl Consumer {
         modern.epoch = JOIN_EPOCH;
     }
 
-    // --- taking assignments over
+    // --- reconciliation
 
-    /// Gives up and takes what the coordinator wants, as far as it can now.
+    /// Moves towards the target assignment as far as is possible now.
     fn reconcile(&mut self, now: Instant, in_poll: bool, out: &mut Outputs) {
         if self.modern().state != State::Reconciling {
             return;
@@ -469,7 +470,8 @@ impl Consumer {
             waiting @ (Reconciling::Committing(_) | Reconciling::Committed(_)) => {
                 self.modern().reconciling = waiting
             }
-            // A rebalance listener runs in the application's poll, and nothing is taken over before it did.
+            // A rebalance listener runs in the application's poll, and no assignment is applied before it has
+            // run.
             Reconciling::No if !in_poll && self.has_listener() => {}
             Reconciling::No => self.begin_reconciling(now, in_poll, out),
         }
@@ -479,7 +481,8 @@ impl Consumer {
         let resolved = self.resolve_target();
         let modern = self.modern();
         if modern.current.as_ref().is_some_and(|current| current.partitions == resolved.partitions) {
-            // As much of it as can be named is what it has: this much can be acknowledged.
+            // The resolvable part of the target equals the current assignment, so that part can be
+            // acknowledged.
             if modern.current.as_ref() != Some(&resolved) {
                 modern.current = Some(resolved);
                 modern.state = State::Acknowledging;
@@ -509,7 +512,7 @@ impl Consumer {
         }
     }
 
-    /// The part of the target whose topics are known by name; asks for the rest.
+    /// Returns the part of the target whose topic names are known, and requests metadata for the rest.
     fn resolve_target(&mut self) -> Local {
         let Some(target) = self.modern().target.clone() else { return Local::default() };
         let mut resolved = Local { epoch: target.epoch, ..Local::default() };
@@ -537,7 +540,8 @@ impl Consumer {
         named
     }
 
-    /// Even if another target has come meanwhile: Kafka's consumer, too, takes the old one over first, then the new one.
+    /// Applies `resolved` even if a newer target has arrived: Kafka's consumer also applies the old one
+    /// first, then the new one.
     fn take_assignment(&mut self, now: Instant, resolved: Local, out: &mut Outputs) {
         let (assigned, owned) = (self.named(&resolved), self.owned());
         let is_lost = |partition: &&TopicPartition| assigned.binary_search(partition).is_err();
@@ -554,7 +558,7 @@ impl Consumer {
         modern.state = State::Acknowledging;
     }
 
-    /// Those of them that a newer target does not have any more.
+    /// Returns those of `added` that are missing from a newer target.
     fn no_longer_wanted(&mut self, resolved: &Local, added: &[TopicPartition]) -> Vec<TopicPartition> {
         let Some(target) = self.modern().target.clone().filter(|target| target.epoch != resolved.epoch)
         else {
@@ -566,7 +570,7 @@ impl Consumer {
 
     // --- leaving
 
-    /// The application stays away: the member leaves until it polls again.
+    /// Leaves the group until the next poll, because `max.poll.interval.ms` has expired.
     fn leave_for_now(&mut self, now: Instant, out: &mut Outputs) {
         let text = "Consumer poll timeout has expired. This means the time between subsequent calls to poll() was \
                     longer than the configured max.poll.interval.ms, which typically implies that the poll loop is \
@@ -642,7 +646,8 @@ impl Consumer {
         }
     }
 
-    /// A commit before a revocation that named an epoch of before is made again with the present one.
+    /// Returns true if a commit before a revocation failed with a stale epoch and can be retried with the
+    /// current one.
     pub(super) fn is_stale_and_has_epoch(&self, error: ErrorCode) -> bool {
         let group = self.group.as_ref().expect("only a consumer with a group.id gets here");
         match &group.membership {

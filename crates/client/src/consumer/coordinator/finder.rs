@@ -1,4 +1,4 @@
-//! Looking for the coordinator: FindCoordinator at any broker, and a connection of its own to who it names.
+//! Coordinator discovery: FindCoordinator to any broker, then a dedicated connection to the coordinator.
 
 use alloc::format;
 use alloc::string::ToString;
@@ -17,13 +17,12 @@ use crate::event::ClientEvent;
 use crate::io::Outputs;
 use crate::net::{Done, Outcome, SendOptions};
 
-/// The first version that asks for several groups at once.
+/// First version that batches groups.
 const FIRST_WITH_KEYS: i16 = 4;
 
-/// Where the coordinator is.
 #[derive(Clone, Debug, Default)]
 pub(in crate::consumer) struct Finder {
-    /// The id of its connection.
+    /// Node id of the coordinator connection.
     pub node: Option<i32>,
     asking: bool,
     retry_at: Instant,
@@ -31,7 +30,7 @@ pub(in crate::consumer) struct Finder {
 }
 
 impl Consumer {
-    /// The coordinator, if requests can be sent to it now. Otherwise it is looked for, or connected to.
+    /// Returns the coordinator if it is ready for requests. Otherwise starts to look it up or connect to it.
     pub(super) fn coordinator(&mut self, now: Instant, out: &mut Outputs) -> Option<i32> {
         let Some(node) = self.group_mut().finder.node else {
             self.find_coordinator(now, out);
@@ -47,7 +46,7 @@ impl Consumer {
         None
     }
 
-    /// Whether it is known who the coordinator is; begins to find out otherwise.
+    /// Returns true if the coordinator is known. Otherwise starts to look it up.
     pub(super) fn knows_coordinator(&mut self, now: Instant, out: &mut Outputs) -> bool {
         if let Some(node) = self.group_mut().finder.node {
             if !self.net.is_unavailable(now, node) {
@@ -109,13 +108,13 @@ impl Consumer {
             out.event(|| ClientEvent::RequestFailed { api: "FindCoordinator", error: error.name() });
             return self.not_found(now, error, out);
         }
-        // As in Kafka: no broker has such an id, so that the connection is another one than that for fetches.
+        // As in Kafka, an id that no broker has keeps this connection separate from the one for fetches.
         let id = i32::MAX - node.max(0);
         self.net.pin(now, id, Endpoint::new(host.as_ref(), port as u16), out);
         let retry = self.config.common.retry_backoff;
         let group = self.group.as_mut().expect("only a consumer with a group.id gets here");
         group.finder.node = Some(id);
-        // If it turns out that it cannot be reached, the next question waits.
+        // If the coordinator turns out to be unreachable, the next lookup backs off.
         group.finder.retry_at = now + retry.after(group.finder.failures, &mut self.rng);
         if let Membership::Classic(classic) = &mut group.membership {
             classic.session_until = now + self.config.session_timeout;
@@ -144,12 +143,12 @@ impl Consumer {
         self.fail(why);
     }
 
-    /// Requests reach it: the next loss counts from the beginning.
+    /// Resets the lookup backoff after a successful response.
     pub(super) fn coordinator_answered(&mut self) {
         self.group_mut().finder.failures = 0;
     }
 
-    /// Its connection is gone.
+    /// Forgets the coordinator after its connection was lost.
     pub(in crate::consumer) fn coordinator_lost(&mut self) {
         let finder = &mut self.group_mut().finder;
         if finder.node.take().is_some() {
@@ -157,14 +156,14 @@ impl Consumer {
         }
     }
 
-    /// It said that it is another broker, or it is silent: its connection is closed as well.
+    /// Forgets the coordinator and closes its connection, after it has moved or stopped responding.
     pub(in crate::consumer) fn coordinator_unknown(&mut self, now: Instant, out: &mut Outputs) {
         if let Some(node) = self.group_mut().finder.node.take() {
             self.net.disconnect(now, node, out);
         }
     }
 
-    /// A request to the coordinator was not answered: an exception that may be tried again.
+    /// Forgets the coordinator after a request got no response, and returns a retriable error.
     pub(super) fn coordinator_disconnected(&mut self, outcome: &Outcome) -> ClientError {
         self.coordinator_lost();
         let code = lost(outcome);

@@ -1,13 +1,13 @@
-//! A consumer and its group's coordinator (`AbstractCoordinator.java`, `ConsumerCoordinator.java`).
+//! The consumer's interaction with its group coordinator (`AbstractCoordinator.java`,
+//! `ConsumerCoordinator.java`).
 //!
-//! The coordinator is looked for when it is needed, and again whenever it turns out to be another broker. Requests to
-//! it have a connection of their own. Members of a group rejoin, and offsets are committed by themselves, only while
-//! the application is in `poll`; heartbeats go on all the time, and a member whose application stays away for
-//! `max.poll.interval.ms` leaves by itself.
+//! The coordinator is looked up on demand and whenever it has moved, and gets a dedicated connection. Rejoins
+//! and auto-commits happen only while the application is in `poll`. Heartbeats run all the time, and a member
+//! whose application does not poll for `max.poll.interval.ms` leaves the group.
 //!
-//! [`classic`] is the protocol of JoinGroup and SyncGroup, [`modern`] that of KIP-848. Commits ([`commit`]) and
-//! committed offsets ([`committed`]) are the same for both, and for consumers with a `group.id` and partitions of
-//! their own.
+//! [`classic`] implements the JoinGroup/SyncGroup protocol and [`consumer_protocol`] that of KIP-848. Commits
+//! ([`commit`]) and offset fetches ([`committed`]) are shared by both, and by consumers with a `group.id` and
+//! manually assigned partitions.
 
 pub(super) mod classic;
 mod close;
@@ -41,37 +41,36 @@ use committed::Questions;
 use consumer_protocol::Modern;
 use finder::Finder;
 
-/// What a consumer has to do with its group.
+/// Group-related state of a consumer.
 #[derive(Clone, Debug)]
 pub(super) struct Group {
     pub id: Arc<str>,
     pub instance: Option<Arc<str>>,
     pub finder: Finder,
     pub subscription: Option<Subscription>,
-    /// The topics that the subscription means.
+    /// Topics that the subscription resolves to.
     pub topics: Arc<SortedSet<Arc<str>>>,
     pub membership: Membership,
-    /// Who the member is, as its last rebalance said.
+    /// Identity of the member as of its last rebalance.
     pub metadata: GroupMetadata,
-    /// What was given up, if somebody wants to know.
+    /// Revoked or lost partitions; `None` unless the application tracks them.
     pub given_up: Option<Vec<TopicPartition>>,
-    /// The application is in `poll`.
+    /// True while the application is in `poll`.
     pub in_poll: bool,
-    /// When the application must have polled again; absent while it is in `poll`.
+    /// Time by which the application must poll again; `None` while it is in `poll`.
     pub poll_until: Option<Instant>,
     pub commits: Commits,
     pub questions: Questions,
     pub auto_commit_at: Instant,
     pub closing: Closing,
-    /// The version of the metadata that the subscription has been compared with.
+    /// Metadata version against which the subscription was last resolved.
     pub metadata_seen: u64,
     pub deadline: Option<Instant>,
 }
 
-/// How the consumer belongs to its group.
 #[derive(Clone, Debug)]
 pub(super) enum Membership {
-    /// It has partitions of its own, and only commits.
+    /// Partitions are assigned manually; the group is used only for commits.
     None,
     Classic(Classic),
     Modern(Modern),
@@ -100,12 +99,12 @@ impl Group {
         }
     }
 
-    /// Wants to be driven at that time.
+    /// Requests a timer no later than `at`.
     pub fn wake_at(&mut self, at: Instant) {
         self.deadline = sooner(self.deadline, Some(at));
     }
 
-    /// Nothing is left to be said before the connections may be closed.
+    /// Returns true once the final requests are sent, so that the connections may be closed.
     pub fn has_left(&self) -> bool {
         self.closing == Closing::Left
     }
@@ -113,14 +112,14 @@ impl Group {
     pub fn classic(&mut self) -> &mut Classic {
         match &mut self.membership {
             Membership::Classic(classic) => classic,
-            other => unreachable!("a request of the classic protocol, and {other:?}"),
+            other => unreachable!("expected a classic group member, found {other:?}"),
         }
     }
 
     pub fn modern(&mut self) -> &mut Modern {
         match &mut self.membership {
             Membership::Modern(modern) => modern,
-            other => unreachable!("a request of the consumer protocol, and {other:?}"),
+            other => unreachable!("expected a consumer protocol member, found {other:?}"),
         }
     }
 }
@@ -130,7 +129,7 @@ impl Consumer {
         self.group.as_mut().expect("only a consumer with a group.id gets here")
     }
 
-    /// Does what concerns the group. Called after every input.
+    /// Advances the group logic. Called after every input.
     pub(super) fn drive_group(&mut self, now: Now, out: &mut Outputs) {
         let Some(group) = &mut self.group else { return };
         group.deadline = None;
@@ -146,7 +145,7 @@ impl Consumer {
         self.send_questions(now.mono, out);
     }
 
-    /// What `ConsumerCoordinator.poll` does.
+    /// Counterpart of `ConsumerCoordinator.poll`.
     fn poll_group(&mut self, now: Now, out: &mut Outputs) {
         self.refresh_subscription();
         let group = self.group_mut();
@@ -179,7 +178,7 @@ impl Consumer {
         }
     }
 
-    /// Finds the topics of a pattern anew when the metadata changed.
+    /// Resolves a pattern subscription again if the metadata has changed.
     fn refresh_subscription(&mut self) {
         let version = self.net.metadata.version();
         let pattern = self.pattern.as_ref();
@@ -190,7 +189,7 @@ impl Consumer {
         if let Some(pattern) = pattern {
             let there = self.net.metadata.topics().iter().filter(|topic| topic.error == ErrorCode::NONE);
             let there = there.filter(|topic| topic.answered && !topic.partitions.is_empty());
-            // An internal topic would not be in the cache if it were not wanted.
+            // An excluded internal topic is never in the cache.
             let matching = there.filter(|topic| pattern.matches(&topic.name, false));
             let topics: SortedSet<Arc<str>> = matching.map(|topic| topic.name.clone()).collect();
             if topics != *group.topics {
@@ -217,7 +216,7 @@ impl Consumer {
         owned
     }
 
-    /// Gives partitions up, as `onPartitionsRevoked` or as `onPartitionsLost`.
+    /// Removes partitions, as `onPartitionsRevoked` or, if `lost`, as `onPartitionsLost`.
     pub(super) fn give_up(&mut self, partitions: Vec<TopicPartition>, lost: bool, out: &mut Outputs) {
         if partitions.is_empty() {
             return;
@@ -233,26 +232,26 @@ impl Consumer {
         });
     }
 
-    /// Whether the application wants to know what is given up, as with a `ConsumerRebalanceListener`.
+    /// Returns true if the application tracks revocations, as with a `ConsumerRebalanceListener`.
     fn has_listener(&self) -> bool {
         self.group.as_ref().is_some_and(|group| group.given_up.is_some())
     }
 
-    /// From now on, what is given up is kept for [`Consumer::take_given_up`].
+    /// Starts recording revoked partitions for [`Consumer::take_revoked`].
     pub fn keep_given_up(&mut self) {
         if let Some(group) = &mut self.group {
             group.given_up.get_or_insert_default();
         }
     }
 
-    /// The partitions that were given up since the last call, whether they have come back or not: what was read of them
-    /// and not committed will be read again.
+    /// Returns the partitions revoked or lost since the last call, even if they were reassigned since. Their
+    /// uncommitted records will be read again.
     pub fn take_given_up(&mut self) -> Vec<TopicPartition> {
         let kept = self.group.as_mut().and_then(|group| group.given_up.as_mut());
         kept.map(core::mem::take).unwrap_or_default()
     }
 
-    /// Takes partitions that the group gives this member; they begin where the group has committed.
+    /// Adds partitions assigned by the group; they start at the committed offsets.
     pub(super) fn take_over(
         &mut self,
         added: Vec<TopicPartition>,
@@ -264,7 +263,7 @@ impl Consumer {
         out.event(|| ClientEvent::PartitionsAssigned { group, partitions: added, owned, outdated });
     }
 
-    /// What is being given up is neither fetched nor returned any more.
+    /// Stops fetching and returning records of partitions that are being revoked.
     pub(super) fn mark_pending_revocation(&mut self, keys: impl Iterator<Item = Key>) {
         for key in keys {
             if let Some(state) = self.partitions.get_mut(&key) {
@@ -282,7 +281,8 @@ impl Consumer {
     }
 }
 
-/// What the assignment of a leader rests on: the racks of the partitions of each topic, if it looks at racks.
+/// Metadata on which a leader's assignment depends: the partitions of each topic, with their racks if it is
+/// rack-aware.
 pub(super) type Snapshot = SortedMap<Arc<str>, Vec<SortedSet<Arc<str>>>>;
 
 fn snapshot(
@@ -313,7 +313,7 @@ pub(super) fn racks_of<'a>(
     partition.replicas.iter().filter_map(|&id| metadata.broker(id)?.rack.clone())
 }
 
-/// As Java prints a list of partitions.
+/// Formats partitions like a Java list.
 pub(super) fn list(partitions: &[TopicPartition]) -> String {
     let names: Vec<String> = partitions.iter().map(|partition| format!("{partition}")).collect();
     format!("[{}]", names.join(", "))

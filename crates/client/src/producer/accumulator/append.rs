@@ -1,4 +1,4 @@
-//! Where a new record goes: the partition, by key or by the sticky partitioner, and the batch that it joins.
+//! Appending a record: choosing its partition, by key or by the sticky partitioner, and its batch.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -14,11 +14,11 @@ use crate::Rng;
 use crate::event::TopicPartition;
 use crate::metadata::{Metadata, TopicIndex};
 
-/// What a new batch sets aside at least: growing it costs more than a few records do.
+/// Minimum initial capacity of a batch, in bytes: growing the buffer costs more than a few records do.
 const LEAST_ROOM: usize = 1_024;
 
 impl Accumulator {
-    /// Adds a record of a topic whose partitions are known. The partition that it went to.
+    /// Appends a record to a topic whose partitions are known. Returns its partition.
     pub fn append(
         &mut self,
         now: Instant,
@@ -42,8 +42,9 @@ impl Accumulator {
         Ok(partition)
     }
 
-    /// Adds a record of at most `most` bytes and without headers, if nothing follows from it: its batch is open and will
-    /// not be full, and the partitioner stays where it is. The partition that it went to.
+    /// Fast path: appends a record of at most `max_size` bytes without headers if its batch is open and will
+    /// not fill up, and the sticky partition does not change. Returns the partition, or `None` if nothing was
+    /// done.
     #[inline(always)]
     pub fn append_to_open(
         &mut self,
@@ -97,7 +98,7 @@ impl Accumulator {
         let slot = self.slot(at);
         let capacity = (slot.last_size + slot.last_size / 2).max(LEAST_ROOM).clamp(alone, limit);
         let mut batch = ProducerBatch::new(self.next_id, now, limit, capacity, slot.last_count + 8);
-        let appended = batch.try_append(codec, ratio, record).expect("an empty batch takes a record");
+        let appended = batch.try_append(codec, ratio, record).expect("an empty batch accepts any record");
         self.next_id += 1;
         self.memory_used += limit as u64;
         self.incomplete += 1;
@@ -107,7 +108,7 @@ impl Accumulator {
         Ok(appended)
     }
 
-    /// The partitions that have a leader take turns, whatever the key (`RoundRobinPartitioner.java`).
+    /// Cycles through the partitions that have a leader, ignoring the key (`RoundRobinPartitioner.java`).
     fn next_in_turn(&mut self, topic: TopicIndex, metadata: &Metadata) -> i32 {
         let turn = self.topic(topic).rounds as usize;
         self.topic(topic).rounds = self.topic(topic).rounds.wrapping_add(1) & i32::MAX as u32;
@@ -129,7 +130,7 @@ impl Accumulator {
         self.topic(topic);
         let mut sticky = self.topics[topic.0 as usize].sticky;
         let mut partition = sticky.current(self.adaptive, || self.loads(now, topic, metadata), rng);
-        // A switch that was put off because a batch was open is made up for.
+        // Perform a partition switch that was deferred because a batch was still open.
         let at = self.topics[topic.0 as usize].slots.get(partition as usize).copied().flatten();
         let all_full = at.is_none_or(|at| self.all_full(at));
         let loads = || self.loads(now, topic, metadata);
@@ -166,7 +167,7 @@ impl Accumulator {
     fn loads(&self, now: Instant, topic: TopicIndex, metadata: &Metadata) -> Vec<Load> {
         let slots = &self.topics[topic.0 as usize].slots;
         let partitions = &metadata.topic(topic).partitions;
-        // Queues are compared once every partition has one, as in Kafka.
+        // As in Kafka, queue lengths are compared only once every partition has a queue.
         let all_known = slots.len() >= partitions.len() && slots.iter().all(Option::is_some);
         let load = |(i, partition): (usize, &crate::metadata::Partition)| {
             let slot = slots.get(i).copied().flatten().filter(|_| all_known);
@@ -198,7 +199,7 @@ impl Accumulator {
 
     fn slot_of(&mut self, topic: TopicIndex, partition: i32, metadata: &Metadata) -> SlotIndex {
         let next = SlotIndex(self.slots.len() as u32);
-        let at = usize::try_from(partition).expect("the caller has checked the partition");
+        let at = usize::try_from(partition).expect("the caller checked that the partition is not negative");
         let slots = &mut self.topic(topic).slots;
         if slots.len() <= at {
             slots.resize(at + 1, None);
@@ -223,7 +224,7 @@ impl Accumulator {
         next
     }
 
-    /// The slot of a partition that was produced to.
+    /// Returns the slot of a partition, if it was ever produced to.
     pub fn find(&self, topic: TopicIndex, partition: i32) -> Option<SlotIndex> {
         self.topics.get(topic.0 as usize)?.slots.get(usize::try_from(partition).ok()?).copied().flatten()
     }

@@ -1,12 +1,11 @@
-//! Batches that wait, are sent, or come back (`RecordAccumulator.java`).
+//! Queued, in-flight and retried batches (`RecordAccumulator.java`).
 //!
-//! Each partition that was ever produced to has a slot: a queue of batches, and those of it that are in flight. What
-//! is due is kept in order of time, what a broker can be sent is kept by broker, and what expires is kept in order
-//! of creation, so that neither a message nor a wake-up costs more with more partitions.
+//! Each partition that was ever produced to has a slot with its queued and in-flight batches. Ready slots are
+//! indexed by time, sendable slots by broker, and batches by creation time for expiry, so that the cost of a
+//! message or a wake-up does not grow with the number of partitions.
 //!
-//! With idempotence, the batches of a partition that were ever sent keep their order: those that come back stand in
-//! their queue before those that were never sent, by sequence number, and none is sent again while an earlier one is
-//! in flight.
+//! With idempotence, the batches of a partition keep their order once sent: retried batches are queued by
+//! sequence number ahead of unsent ones, and none is retried while an earlier one is in flight.
 
 mod append;
 mod numbering;
@@ -32,7 +31,7 @@ use crate::event::{Made, TopicPartition};
 use crate::metadata::{Metadata, TopicIndex};
 use crate::mutant::{Mutant, Mutants};
 
-/// A partition that was produced to.
+/// Index of a partition that was produced to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct SlotIndex(u32);
 
@@ -43,14 +42,14 @@ pub(super) struct Slot {
     queue: Queue,
     in_flight: Queue,
     sequences: Sequences,
-    /// With one request in flight, a partition's next batch waits for the one before it.
+    /// With `max.in.flight.requests.per.connection` = 1, true while a batch of this partition is in flight.
     muted: bool,
-    /// The leader while there is a queue.
+    /// The leader, while the queue is not empty.
     node: Option<i32>,
     leader_epoch: i32,
-    /// Its entry in `ready_at`.
+    /// Time under which the slot is registered in the accumulator's `ready_at`.
     ready_at: Option<Instant>,
-    /// How large its last batch became, in bytes and records: the next one reserves as much.
+    /// Size of the last batch in bytes and records, used to preallocate the next one.
     last_size: usize,
     last_count: usize,
 }
@@ -59,35 +58,35 @@ pub(super) struct Slot {
 struct Topic {
     slots: Vec<Option<SlotIndex>>,
     sticky: Sticky,
-    /// How many records went round (`RoundRobinPartitioner`).
+    /// Counter of `RoundRobinPartitioner`.
     rounds: u32,
     ratio: Option<Ratio>,
 }
 
 #[derive(Clone, Debug, Default)]
 struct NodeQueue {
-    /// The slots that it leads and that have a queue.
+    /// Slots with queued batches that this broker leads.
     slots: SortedSet<SlotIndex>,
-    /// Where to begin to drain, so that no partition starves.
+    /// Slot at which the next drain starts, so that no partition starves.
     from: Option<SlotIndex>,
-    /// Since when something is due that it has not taken.
+    /// Time since which ready batches have been waiting for this broker.
     due_since: Option<Instant>,
 }
 
-/// There is no memory for another batch: wait until one is done.
+/// `buffer.memory` has no room for another batch until one completes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Exhausted {
     pub wanted: usize,
     pub available: u64,
 }
 
-/// A batch on its way.
+/// A batch that was drained for sending.
 #[derive(Clone, Debug)]
 pub(super) struct Drained {
     pub slot: SlotIndex,
     pub partition: i32,
     pub id: u64,
-    /// 1 for the first.
+    /// Counted from 1.
     pub attempt: u32,
     pub made: Arc<[Made]>,
     pub records: Rope,
@@ -105,14 +104,14 @@ pub(super) struct Accumulator {
     ignore_keys: bool,
     round_robin: bool,
     availability_timeout: Nanos,
-    /// One request in flight at most: batches of a partition must not overtake one another.
+    /// True if only one request may be in flight, so that a partition's batches cannot be reordered.
     keeps_order: bool,
-    /// Batches are numbered, under `identity` once it is known.
+    /// True if batches get sequence numbers, under `identity` once it is known.
     idempotent: bool,
     identity: Option<Identity>,
-    /// If partitions join transactions by request: those that have joined. Nothing is sent to others.
+    /// If partitions are added to transactions explicitly: those added so far. Nothing is sent to others.
     joined: Option<SortedSet<SlotIndex>>,
-    /// The slots that gave batches up whose fate is unknown.
+    /// Slots with a failed batch that may or may not be in the log.
     unresolved: SortedSet<SlotIndex>,
     codec: Codec,
     topics: Vec<Topic>,
@@ -121,12 +120,12 @@ pub(super) struct Accumulator {
     leaderless: SortedSet<SlotIndex>,
     ready_at: SortedSet<(Instant, SlotIndex)>,
     due_nodes: SortedSet<i32>,
-    /// Every batch in order of creation; those that are done are removed once they are first.
+    /// All batches in creation order; completed ones are removed when they reach the front.
     expiry: VecDeque<(Instant, SlotIndex, u64)>,
     next_id: u64,
     memory_used: u64,
     incomplete: usize,
-    /// Send everything without lingering: a flush, a close, or a caller that waits for memory.
+    /// True if `linger.ms` is ignored: during a flush or close, or while a caller waits for memory.
     hurry: bool,
     metadata_version: u64,
     mutants: Mutants,
@@ -175,24 +174,24 @@ impl Accumulator {
         &self.slots[slot.0 as usize]
     }
 
-    /// The batches that have no outcome yet.
+    /// Returns the number of batches without an outcome.
     pub fn incomplete(&self) -> usize {
         self.incomplete
     }
 
-    /// Whether some batch waits for a leader that is not known.
+    /// Returns true if any batch is waiting for an unknown leader.
     pub fn has_leaderless(&self) -> bool {
         !self.leaderless.is_empty()
     }
 
-    /// Whether no batch was given up whose fate is unknown.
+    /// Returns true if no slot has a failed batch that may or may not be in the log.
     pub fn is_resolved(&self) -> bool {
         self.unresolved.is_empty()
     }
 
-    // --- where and when
+    // --- scheduling
 
-    /// Puts a slot where its leader and its queue say.
+    /// Indexes a slot under its current leader, or as leaderless, and reschedules it.
     fn place(&mut self, at: SlotIndex, metadata: &Metadata) {
         let slot = &mut self.slots[at.0 as usize];
         let known = metadata.partition(slot.topic, slot.partition.partition);
@@ -216,7 +215,7 @@ impl Accumulator {
         self.reschedule(at);
     }
 
-    /// Takes leaders over that changed.
+    /// Applies leader changes from the metadata.
     #[inline]
     pub fn sync_leaders(&mut self, metadata: &Metadata) {
         if self.metadata_version != metadata.version() {
@@ -234,7 +233,7 @@ impl Accumulator {
         }
     }
 
-    /// When the slot makes its broker due; `Instant(0)` for now.
+    /// Returns the time at which the slot is ready to send; `Instant(0)` means now.
     fn readiness(&self, at: SlotIndex) -> Option<Instant> {
         let slot = self.slot(at);
         let first = slot.queue.front().filter(|_| !slot.muted && slot.node.is_some())?;
@@ -277,7 +276,7 @@ impl Accumulator {
         }
     }
 
-    /// From now on, or until it is told otherwise, nothing lingers.
+    /// Disables or re-enables lingering.
     pub fn set_hurry(&mut self, hurry: bool) {
         if self.hurry != hurry {
             self.hurry = hurry;
@@ -285,13 +284,13 @@ impl Accumulator {
         }
     }
 
-    /// Whether something may be due for some broker.
+    /// Returns true if a batch may be ready for some broker.
     #[inline]
     pub fn has_due(&self, now: Instant) -> bool {
         !self.due_nodes.is_empty() || self.ready_at.first().is_some_and(|&(at, _)| at <= now)
     }
 
-    /// The brokers for which something is due.
+    /// Returns the brokers that have ready batches.
     pub fn due_nodes(&mut self, now: Instant) -> SmallVec<[i32; 8]> {
         while let Some(&(ready_at, at)) = self.ready_at.first() {
             if ready_at > now {
@@ -300,17 +299,17 @@ impl Accumulator {
             self.ready_at.remove(&(ready_at, at));
             let slot = &mut self.slots[at.0 as usize];
             slot.ready_at = None;
-            let node = slot.node.expect("only what has a leader is ready");
+            let node = slot.node.expect("a ready slot has a leader");
             self.due_nodes.insert(node);
             self.nodes.entry(node).or_default().due_since.get_or_insert(now);
         }
-        // What was due for a broker may have gone to another since.
+        // A broker's ready partitions may have moved to another leader since.
         let nodes = &self.nodes;
         self.due_nodes.retain(|node| nodes.get(node).is_some_and(|queue| !queue.slots.is_empty()));
         SmallVec::from_slice(self.due_nodes.iter().as_slice())
     }
 
-    /// When something will be due, or expires.
+    /// Returns the next time at which a batch becomes ready or expires.
     #[inline]
     pub fn deadline(&self) -> Option<Instant> {
         let ready = self.ready_at.first().map(|&(at, _)| at);
@@ -320,8 +319,8 @@ impl Accumulator {
 
     // --- draining
 
-    /// Takes the first batch of each partition that the broker leads, lingering or not, up to one request. They are
-    /// in flight from now on.
+    /// Takes the first batch of each partition that the broker leads, even if it is lingering, up to the size
+    /// of one request. The batches are then in flight.
     pub fn drain(
         &mut self,
         now: Instant,
@@ -346,11 +345,11 @@ impl Accumulator {
                 continue;
             }
             if size + first.size(self.codec, ratio) > self.max_request_size && !drained.is_empty() {
-                self.nodes.get_mut(&node).expect("just seen").from = Some(at);
+                self.nodes.get_mut(&node).expect("the node's queue was looked up above").from = Some(at);
                 break;
             }
             let slot = &mut self.slots[at.0 as usize];
-            let mut batch = slot.queue.pop_front().expect("just seen");
+            let mut batch = slot.queue.pop_front().expect("the slot's first batch was checked above");
             let newly = batch.attempts == 0;
             let anew = self.mutants.has(Mutant::NewSequenceOnRetry);
             if let Some(identity) = self.identity.filter(|_| !batch.has_sequence() || anew) {
@@ -384,7 +383,7 @@ impl Accumulator {
         Ok(drained)
     }
 
-    /// After a slot's queue got shorter.
+    /// Updates the indexes after a slot's queue has become shorter.
     fn settle(&mut self, at: SlotIndex) {
         let slot = &mut self.slots[at.0 as usize];
         if slot.queue.is_empty() {
@@ -398,7 +397,8 @@ impl Accumulator {
 
     // --- outcomes
 
-    /// Takes a batch out of flight, with its answer or without. `None`: it expired before.
+    /// Removes a batch from those in flight, whether or not there was a response. `None` if it has already
+    /// expired.
     pub fn land(&mut self, at: SlotIndex, id: u64) -> Option<Box<ProducerBatch>> {
         let slot = &mut self.slots[at.0 as usize];
         slot.muted = false;
@@ -414,7 +414,7 @@ impl Accumulator {
         batch
     }
 
-    /// Puts a batch that landed into its queue again: first, or behind what was sent before it.
+    /// Requeues a batch for a retry: at the front, but behind batches that were sent before it.
     pub fn requeue(
         &mut self,
         now: Instant,
@@ -430,7 +430,7 @@ impl Accumulator {
         self.place(at, metadata);
     }
 
-    /// Puts a batch that landed and was too large for the broker back in smaller ones.
+    /// Splits a batch that was too large for the broker and requeues the parts.
     pub fn split(
         &mut self,
         at: SlotIndex,
@@ -445,7 +445,7 @@ impl Accumulator {
         self.incomplete += parts.len();
         for part in parts.into_iter().rev() {
             self.memory_used += part.memory as u64;
-            // Created with the batch that they come from, they expire with it: before what was created later.
+            // The parts keep the original's creation time, so they expire before newer batches.
             let position = self.expiry.partition_point(|&(created, _, _)| created <= part.created);
             self.expiry.insert(position, (part.created, at, part.id));
             self.slots[at.0 as usize].put_back(part);
@@ -455,7 +455,7 @@ impl Accumulator {
         Ok(())
     }
 
-    /// A batch that landed or expired has its outcome: its memory is free again.
+    /// Frees the memory of a batch that has its outcome.
     pub fn forget(&mut self, batch: &ProducerBatch) {
         self.memory_used -= batch.memory as u64;
         self.incomplete -= 1;
@@ -472,13 +472,13 @@ impl Accumulator {
         [&slot.in_flight, &slot.queue].iter().any(|batches| (0..batches.len()).any(|at| batches[at].id == id))
     }
 
-    /// Whether a delivery time-out may have passed.
+    /// Returns true if a delivery timeout may have expired.
     #[inline]
     pub fn has_expired(&self, now: Instant) -> bool {
         self.expiry.front().is_some_and(|&(created, _, _)| created + self.delivery_timeout <= now)
     }
 
-    /// Takes a batch whose delivery time-out has passed, waiting or in flight.
+    /// Takes a queued or in-flight batch whose delivery timeout has expired.
     #[cold]
     #[inline(never)]
     pub fn expire(&mut self, now: Instant) -> Option<(SlotIndex, Box<ProducerBatch>)> {
@@ -490,13 +490,13 @@ impl Accumulator {
             self.expiry.pop_front();
             let slot = &mut self.slots[at.0 as usize];
             if let Some(found) = slot.queue.iter().position(|batch| batch.id == id) {
-                let batch = slot.queue.remove(found).expect("just found");
+                let batch = slot.queue.remove(found).expect("the batch was found in the queue above");
                 self.settle(at);
                 return Some((at, batch));
             }
             if let Some(found) = slot.in_flight.iter().position(|batch| batch.id == id) {
-                let mut batch = slot.in_flight.remove(found).expect("just found");
-                // Its answer may still come, or never.
+                let mut batch = slot.in_flight.remove(found).expect("the batch was found among those in flight above");
+                // The response may still arrive, or never.
                 batch.maybe_appended = true;
                 self.reschedule(at);
                 return Some((at, batch));
@@ -504,28 +504,28 @@ impl Accumulator {
         }
     }
 
-    /// Whether the delivery time-out of a batch has passed.
+    /// Returns true if the batch's delivery timeout has expired.
     pub fn is_expired(&self, now: Instant, batch: &ProducerBatch) -> bool {
         batch.created + self.delivery_timeout <= now
     }
 
-    /// Takes any batch that has no outcome yet, those of one partition in their order.
+    /// Takes any batch without an outcome; batches of one partition come in order.
     pub fn take_any(&mut self) -> Option<(SlotIndex, Box<ProducerBatch>)> {
         let at = self.slots.iter().position(|slot| !(slot.queue.is_empty() && slot.in_flight.is_empty()))?;
         let slot = &mut self.slots[at];
         let at = SlotIndex(at as u32);
         if slot.in_flight.is_empty() {
-            let batch = slot.queue.pop_front().expect("just seen");
+            let batch = slot.queue.pop_front().expect("the slot has a batch, and none is in flight");
             self.settle(at);
             return Some((at, batch));
         }
-        let mut batch = slot.in_flight.pop_front().expect("just seen");
+        let mut batch = slot.in_flight.pop_front().expect("the slot has a batch in flight");
         batch.maybe_appended = true;
         self.reschedule(at);
         Some((at, batch))
     }
 
-    /// Whether some batch was never sent.
+    /// Returns true if any batch has never been sent.
     pub fn has_unsent(&self) -> bool {
         self.slots.iter().any(|slot| slot.first_unsent().is_some())
     }
@@ -534,13 +534,13 @@ impl Accumulator {
     pub fn take_unsent(&mut self) -> Option<(SlotIndex, Box<ProducerBatch>)> {
         let mut slots = self.slots.iter().enumerate();
         let (at, found) = slots.find_map(|(at, slot)| Some((at, slot.first_unsent()?)))?;
-        let batch = self.slots[at].queue.remove(found).expect("just found");
+        let batch = self.slots[at].queue.remove(found).expect("the unsent batch was found in the queue above");
         let at = SlotIndex(at as u32);
         self.settle(at);
         Some((at, batch))
     }
 
-    /// What must hold between inputs.
+    /// Asserts the invariants that hold between inputs.
     #[inline]
     pub fn check_invariants(&self) {
         assert!(self.memory_used <= self.buffer_memory || self.incomplete > 0);
@@ -552,7 +552,7 @@ impl Accumulator {
 }
 
 impl Slot {
-    /// A batch that is tried again waits for its backoff, unless the leader has changed meanwhile (KIP-951).
+    /// Returns the end of a retry's backoff, which is skipped if the leader has changed (KIP-951).
     fn backs_off_until(&self, first: &ProducerBatch) -> Instant {
         if first.attempts > 0 && self.leader_epoch <= first.leader_epoch {
             first.retry_at

@@ -1,5 +1,5 @@
-//! Sequence numbers and transactions: under which identity batches are numbered, which partitions have joined, and what
-//! follows from a batch that was given up.
+//! Sequence numbers and transactions in the accumulator: the identity under which batches are numbered, the
+//! partitions added to the transaction, and the consequences of a failed batch.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -10,12 +10,13 @@ use super::super::batch::ProducerBatch;
 use super::super::sequences::Identity;
 use super::{Accumulator, Slot, SlotIndex};
 
-/// So many batches of a producer a leader remembers. Were more sent from one on that has no answer (it hangs on a leader
-/// that went silent, and the next leader takes what follows), it might come again when it is forgotten.
+/// Number of a producer's batches that a leader retains for duplicate detection. If more were sent after an
+/// unacknowledged batch (stuck on an unresponsive leader while its successor accepts the following ones), its
+/// retry might no longer be recognized.
 const REMEMBERED: u64 = 5;
 
 impl Accumulator {
-    /// Whether a slot's first batch must not be sent yet, for the sake of the sequence numbers or of the transaction.
+    /// Returns true if sequence numbers or the transaction require a slot's first batch to wait.
     pub(super) fn is_held_back(&self, at: SlotIndex, first: &ProducerBatch) -> bool {
         if !self.idempotent {
             return false;
@@ -27,20 +28,20 @@ impl Accumulator {
         let Some(identity) = self.identity else { return true };
         let sequences = &slot.sequences;
         if first.has_sequence() {
-            // It comes back, and goes when nothing before it is in flight.
+            // A retry is sent only when no earlier batch is in flight.
             let age = sequences.age(first);
             return slot.in_flight.iter().any(|batch| sequences.age(batch) > age);
         }
         let Some(oldest) = slot.in_flight.iter().max_by_key(|batch| sequences.age(batch)) else {
             return sequences.unresolved;
         };
-        // Under a new epoch it would begin at 0, and overtake what is in flight under the old one.
+        // Under a new epoch the batch would start at 0 and overtake those in flight under the old one.
         let epoch_ends = sequences.identity != Some(identity);
         let too_far = sequences.batches_since(oldest) >= REMEMBERED;
         epoch_ends || too_far || sequences.none_acked() || sequences.unresolved
     }
 
-    /// The id and epoch under which batches are numbered from now on; none: nothing is sent.
+    /// Sets the id and epoch for new sequence numbers. With `None`, nothing is sent.
     pub fn set_identity(&mut self, identity: Option<Identity>) {
         if self.identity != identity {
             self.identity = identity;
@@ -48,7 +49,7 @@ impl Accumulator {
         }
     }
 
-    /// The partitions that have joined the transaction, if they have to: nothing is sent to others.
+    /// Sets the partitions added to the transaction; nothing is sent to others. `None` lifts the restriction.
     pub fn set_joined(&mut self, joined: Option<SortedSet<SlotIndex>>) {
         if self.joined != joined {
             self.joined = joined;
@@ -56,7 +57,7 @@ impl Accumulator {
         }
     }
 
-    /// More partitions have joined.
+    /// Records that more partitions were added to the transaction.
     pub fn join(&mut self, slots: &[SlotIndex]) {
         if let Some(joined) = &mut self.joined {
             joined.extend(slots);
@@ -66,12 +67,12 @@ impl Accumulator {
         }
     }
 
-    /// Whether records for a partition have to wait until it has joined.
+    /// Returns true if a partition must be added to the transaction before its records are sent.
     pub fn must_join(&self, at: SlotIndex) -> bool {
         self.joined.as_ref().is_some_and(|joined| !joined.contains(&at))
     }
 
-    /// Whether no batch of a partition was numbered before this one, which landed, and has no outcome yet.
+    /// Returns true if no incomplete batch of the partition was numbered before this one.
     pub fn is_oldest(&self, at: SlotIndex, batch: &ProducerBatch) -> bool {
         let Slot { in_flight, queue, sequences, .. } = self.slot(at);
         let age = sequences.age(batch);
@@ -79,15 +80,15 @@ impl Accumulator {
         !in_flight.iter().chain(numbered).any(|other| sequences.age(other) > age)
     }
 
-    /// A batch that landed is in the log.
+    /// Records that a batch was acknowledged.
     pub fn acked(&mut self, at: SlotIndex, batch: &ProducerBatch) {
         if batch.has_sequence() {
             self.slots[at.0 as usize].sequences.acked(batch);
         }
     }
 
-    /// A batch that was sent is given up: nothing new is sent to its partition before it is clear which sequence number
-    /// the leader wants next.
+    /// Records that a sent batch has failed. No new batch is sent to its partition until the leader's next
+    /// expected sequence number is known.
     pub fn given_up(&mut self, at: SlotIndex, batch: &ProducerBatch) {
         if batch.has_sequence() {
             self.slots[at.0 as usize].sequences.unresolved = true;
@@ -96,8 +97,8 @@ impl Accumulator {
         }
     }
 
-    /// Takes a partition of which a batch was given up and nothing is in flight any more, with whether there is a gap
-    /// in its sequence numbers.
+    /// Takes a partition that had a failed batch and has no numbered batch outstanding, and returns whether
+    /// its sequence numbers have a gap.
     pub fn next_resolved(&mut self) -> Option<(SlotIndex, bool)> {
         let at = *self.unresolved.iter().find(|&&at| !self.slot(at).has_numbered())?;
         self.unresolved.remove(&at);
@@ -108,12 +109,12 @@ impl Accumulator {
         Some((at, gap))
     }
 
-    /// Whether [`Accumulator::next_resolved`] has something.
+    /// Returns true if [`Accumulator::next_resolved`] would return a partition.
     pub fn has_resolved(&self) -> bool {
         self.unresolved.iter().any(|&at| !self.slot(at).has_numbered())
     }
 
-    /// Numbers what is in flight and what came back anew, from 0.
+    /// Renumbers the in-flight and retried batches from 0.
     pub fn renumber(&mut self, at: SlotIndex, identity: Identity) {
         let slot = &mut self.slots[at.0 as usize];
         let Slot { in_flight, queue, sequences, .. } = slot;
@@ -130,26 +131,26 @@ impl Accumulator {
 }
 
 impl Slot {
-    /// Numbers a batch that is sent for the first time.
+    /// Assigns sequence numbers to a batch that is sent for the first time.
     pub(super) fn number(&mut self, batch: &mut ProducerBatch, identity: Identity) {
         if self.sequences.identity != Some(identity) {
-            assert!(self.in_flight.is_empty(), "a new epoch begins when nothing of the old one is in flight");
+            assert!(self.in_flight.is_empty(), "a new epoch starts only when no batch of the old one is in flight");
             self.sequences.begin(identity);
         }
         self.sequences.number(batch);
     }
 
-    /// Whether some batch that was sent has no outcome yet.
+    /// Returns true if any sent batch has no outcome yet.
     fn has_numbered(&self) -> bool {
         !self.in_flight.is_empty() || self.queue.front().is_some_and(|batch| batch.has_sequence())
     }
 
-    /// Where in its queue the first batch is that was never sent.
+    /// Returns the queue index of the first batch that has never been sent.
     pub(super) fn first_unsent(&self) -> Option<usize> {
         self.queue.iter().position(|batch| !batch.has_sequence())
     }
 
-    /// Puts a batch before those that were never sent, and behind those that were sent before it.
+    /// Inserts a batch ahead of unsent batches and behind those that were sent before it.
     pub(super) fn put_back(&mut self, batch: Box<ProducerBatch>) {
         let sequences = &self.sequences;
         let earlier = |other: &ProducerBatch| {

@@ -1,4 +1,4 @@
-//! An idempotent producer: everything once and in its order, whatever becomes of the requests.
+//! Tests that an idempotent producer writes each record once and in order, whatever happens to its requests.
 
 use alloc::boxed::Box;
 use alloc::vec;
@@ -15,7 +15,7 @@ use crate::io::Process;
 use crate::testing::{Fake, Fall, Seen, ms, rng, settings};
 use crate::workload::{ProducerSpec, Rate};
 
-/// A producer of `count` messages at 1,000/s, each in a batch of its own: several requests are in flight at a time.
+/// Creates a producer of `count` messages at 1,000/s, one per batch, so that several requests are in flight.
 fn many(count: u64, config: &[(&str, &str)]) -> Process {
     let mut all = vec![("batch.size", "1"), ("linger.ms", "0")];
     all.extend_from_slice(config);
@@ -23,7 +23,7 @@ fn many(count: u64, config: &[(&str, &str)]) -> Process {
     process(ProducerSpec { rate, count: Some(count), config: settings(&all), ..spec(&[]) })
 }
 
-/// The ids and epochs that the producer had.
+/// Returns the ids and epochs that the producer has had.
 fn identities(fake: &Fake) -> Vec<(i64, i16)> {
     let identity = |event: &ClientEvent| match event {
         ClientEvent::ProducerIdentity { producer_id, producer_epoch } => {
@@ -34,7 +34,7 @@ fn identities(fake: &Fake) -> Vec<(i64, i16)> {
     fake.events.iter().filter_map(|(_, event)| identity(event)).collect()
 }
 
-/// Everything was acknowledged, and lies once and in its order where it was said to lie.
+/// Asserts that every message was acknowledged and is in the log once, in order, at the acknowledged offset.
 fn assert_all_once(fake: &Fake, count: u64) {
     assert_eq!(numbers(&fake.partitions[0].values()), (0..count).collect::<Vec<_>>());
     assert_eq!(fake.failed(), vec![]);
@@ -144,7 +144,7 @@ fn epochs_that_are_used_up_are_followed_by_another_id() {
 
 #[test]
 fn what_was_given_up_leaves_a_gap_that_a_new_epoch_closes() {
-    // Batch 2 is refused for good; those behind it are out of order under their old numbers.
+    // Batch 2 fails permanently; the later ones are out of order under their old sequence numbers.
     let mut fake = Fake::new(1, 1);
     fake.rule = falls(&[Fall::Answer, Fall::Answer, Fall::Refuse(ErrorCode::INVALID_RECORD)]);
     let mut shop = many(50, &[]);
@@ -159,7 +159,7 @@ fn what_was_given_up_leaves_a_gap_that_a_new_epoch_closes() {
 
 #[test]
 fn what_was_given_up_without_a_successor_is_followed_by_a_new_epoch() {
-    // Nobody tells whether the first batch is in the log. It is.
+    // No later response reveals that the first batch is in the log.
     let mut fake = Fake::new(1, 1);
     const TOO_FEW: Fall = Fall::DoAndSay(ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND);
     fake.rule = falls(&[TOO_FEW, TOO_FEW]);
@@ -174,7 +174,7 @@ fn what_was_given_up_without_a_successor_is_followed_by_a_new_epoch() {
 
 #[test]
 fn what_was_given_up_and_is_in_the_log_needs_no_new_epoch() {
-    // It expires without an answer, but the batch behind it is taken: there is no gap.
+    // The batch expires without a response, but the next one is accepted, so there is no gap.
     let mut fake = Fake::new(1, 1);
     fake.rule = falls(&[
         Fall::Answer,
@@ -207,7 +207,7 @@ fn a_leader_that_knows_nothing_of_the_producer_any_more_gets_a_new_epoch() {
     let mut shop = process(ProducerSpec { count: Some(5), ..spec(&[]) });
     fake.start(&mut shop);
     fake.run(&mut shop, ms(2000));
-    // Without a log start offset in the answer it is only tried again.
+    // Without a log start offset in the response, the batch is simply retried.
     assert_eq!(identities(&fake), [(1000, 0)]);
     assert_all_once(&fake, 5);
 }
@@ -255,7 +255,7 @@ fn acks_1_does_without() {
     assert_eq!(fake.acked().len(), 10);
 }
 
-/// Anything that can become of a request, now and then.
+/// Returns a rule that occasionally injects any of the possible request faults.
 fn trouble(seed: u64) -> Box<dyn FnMut(&Seen) -> Fall> {
     let mut rng = rng(seed);
     Box::new(move |seen: &Seen| {
@@ -344,7 +344,7 @@ fn survives_trouble(size: (&str, &str), linger: (&str, &str), largest: usize) {
         for (number, fate, error, _) in failed {
             let there = logs.iter().any(|values| values.binary_search(&number).is_ok());
             assert!(!there || fate == Fate::Indefinite, "seed {seed}: {number} failed with {error}");
-            // The epochs of a partition follow one another: none is fenced by its own successor.
+            // A partition sees the epochs in order, so none is fenced by its own successor.
             assert_ne!(error, "INVALID_PRODUCER_EPOCH", "seed {seed}: {number}");
         }
     }

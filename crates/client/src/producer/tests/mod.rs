@@ -1,4 +1,4 @@
-//! Stories of a producer and a scripted cluster.
+//! Tests of a producer against a scripted cluster.
 
 mod idempotence;
 mod transactions;
@@ -38,7 +38,8 @@ fn process(spec: ProducerSpec) -> Process {
     Process::Producer(Box::new(ProducerClient::new(spec, rng(1)).unwrap()))
 }
 
-/// What the first so many Produce requests meet; the rest is answered.
+/// Returns a rule that applies the given actions to the first Produce requests and responds normally to the
+/// rest.
 fn falls(falls: &'static [Fall]) -> Box<dyn FnMut(&Seen) -> Fall> {
     let mut next = 0;
     Box::new(move |seen| {
@@ -90,7 +91,7 @@ fn a_message_waits_for_its_topic_and_fails_after_max_block() {
     fake.run(&mut shop, ms(3000));
     let text = "Topic t not present in metadata after 2000 ms.";
     assert_eq!(fake.failed(), vec![(0, Fate::Failed, "REQUEST_TIMED_OUT", text.into())]);
-    // The application is blocked meanwhile: what was due is made up for once the topic is there.
+    // The application is blocked meanwhile and catches up once the topic exists.
     fake.topic_exists = true;
     fake.run(&mut shop, ms(6000));
     assert_eq!(fake.acked().iter().map(|acked| acked.0).collect::<Vec<_>>(), (1..10).collect::<Vec<_>>());
@@ -351,7 +352,7 @@ fn keyless_messages_stick_to_a_partition_for_a_batch() {
     fake.run(&mut shop, ms(10_000));
     let mut acked = fake.acked();
     acked.sort_unstable();
-    // 61 bytes of header for each one-record batch, as Kafka counts them: about 110 messages in a row.
+    // Kafka counts 61 header bytes for each one-record batch, which gives runs of about 110 messages.
     let mut runs = vec![1];
     for pair in acked.windows(2) {
         match pair[0].2 == pair[1].2 {
@@ -439,12 +440,12 @@ fn answers_that_are_damaged_break_nothing() {
         let mut shop = process(ProducerSpec { partition: None, count: Some(200), ..spec(&[]) });
         fake.start(&mut shop);
         fake.run(&mut shop, ms(3000));
-        // Once the answers are whole again, everything gets its outcome.
+        // Once the responses are intact again, every message gets its outcome.
         fake.mangle = None;
         fake.run(&mut shop, ms(200_000));
         let told = |fake: &Fake| fake.acked().len() + fake.failed().len();
         if told(&fake) < 200 {
-            // A damaged answer may have said to leave the broker alone, at most for 25 days.
+            // A corrupt response may have set a throttle time of up to 25 days.
             fake.run(&mut shop, ms(26 * 24 * 3_600_000));
         }
         assert_eq!(told(&fake), 200, "seed {seed}");
@@ -462,7 +463,7 @@ fn the_same_seed_puts_out_the_same_and_another_does_not() {
         fake.kill(2);
         fake.run(&mut shop, ms(3000));
         fake.partitions[1].elect(3);
-        // A clone goes on as the original does.
+        // A clone continues exactly like the original.
         let mut clone = shop.clone();
         drop(core::mem::replace(&mut shop, clone.clone()));
         fake.run(&mut clone, ms(10_000));

@@ -1,4 +1,4 @@
-//! A record that joins an open batch takes a short way. Nobody can tell.
+//! Tests that the fast path for appending to an open batch behaves exactly like the general path.
 
 use alloc::format;
 
@@ -10,7 +10,7 @@ use crate::event::Made;
 use crate::io::Outputs;
 use crate::producer::{NewRecord, Producer};
 
-/// A producer that knows the three partitions of its topic.
+/// Creates a producer that has the metadata of its topic's three partitions.
 fn started(config: &[(&str, &str)]) -> Producer {
     let (mut fake, mut shop) = (Fake::new(3, 3), process(spec(config)));
     fake.start(&mut shop);

@@ -1,6 +1,7 @@
-//! Reads lines of shell: the part of POSIX's language that lab sheets use.
+//! Parser for the subset of the POSIX shell language that lab sheets use.
 //!
-//! [`parse`] is total: a text is read, is not yet complete, or is refused in the words of bash.
+//! [`parse`] never panics: input is parsed, reported as incomplete, or rejected with the message that bash
+//! would print.
 
 mod word;
 
@@ -10,21 +11,20 @@ use crate::lang::syntax::{
     BOTH, Command, Item, Joint, List, Part, Piece, Pipeline, Redirect, Shape, Target, What, Word,
 };
 
-/// How deep commands may stand within each other.
+/// Maximum nesting depth of commands.
 const DEPTH: u32 = 40;
 
-/// Why a text is no list of commands.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Unread {
-    /// It goes on in the next line.
+    /// The command continues on the next line.
     More,
-    /// It can never be one.
+    /// A syntax error that no further input can fix.
     Wrong(String),
 }
 
 type Read<T> = Result<T, Unread>;
 
-/// Reads commands.
+/// Parses a list of commands.
 pub fn parse(text: &str) -> Read<List> {
     let mut parser = Parser { chars: text.chars().collect(), at: 0, here: None, depth: 0 };
     let list = parser.list(&[])?;
@@ -37,7 +37,7 @@ pub fn parse(text: &str) -> Read<List> {
 struct Parser {
     chars: Vec<char>,
     at: usize,
-    /// Where the text goes on behind the here-documents of this line.
+    /// Position at which parsing resumes after the here-documents of the current line.
     here: Option<usize>,
     depth: u32,
 }
@@ -69,7 +69,7 @@ impl Parser {
         Unread::Wrong(format!("syntax error near unexpected token `{token}'"))
     }
 
-    /// Spaces, comments and continued lines.
+    /// Skips blanks, comments and line continuations.
     fn blank(&mut self) {
         while let Some(c) = self.peek() {
             match c {
@@ -93,7 +93,7 @@ impl Parser {
         found
     }
 
-    /// Everything between two commands that is no command.
+    /// Skips blanks, comments and newlines between commands.
     fn gap(&mut self) {
         self.blank();
         while self.newline() {
@@ -101,7 +101,7 @@ impl Parser {
         }
     }
 
-    /// The letters up to the next space or operator, which may be a word such as `done`.
+    /// Returns the characters up to the next blank or operator, which may be a reserved word such as `done`.
     fn reserved(&self) -> String {
         self.chars[self.at..].iter().take_while(|c| !is_meta(**c)).take(40).collect()
     }
@@ -118,7 +118,7 @@ impl Parser {
         }
     }
 
-    /// Commands up to one of these words, to a closing bracket or to the end.
+    /// Parses commands up to one of the words in `ends`, a closing parenthesis or the end of input.
     fn list(&mut self, ends: &[&str]) -> Read<List> {
         let mut items = Vec::new();
         loop {
@@ -150,7 +150,7 @@ impl Parser {
             rest.push((joint, self.following()?));
         }
         let background = !self.next_is("&>") && self.take("&");
-        // Two of them end a branch of `case`.
+        // `;;` ends a `case` branch and is left for the caller.
         let ends = self.next_is(";;") || self.take(";");
         if !background && !ends && !matches!(self.peek(), None | Some('\n' | ')')) {
             return Err(self.unexpected());
@@ -159,7 +159,7 @@ impl Parser {
         Ok(Item { first, rest, background, text: text.trim().to_owned() })
     }
 
-    /// What an operator at the end of a line waits for.
+    /// Parses the pipeline after `&&` or `||`, which may start on a later line.
     fn following(&mut self) -> Read<Pipeline> {
         self.gap();
         if self.peek().is_none() { Err(Unread::More) } else { self.pipeline() }
@@ -175,7 +175,7 @@ impl Parser {
                 return Ok(Pipeline { negated, commands });
             }
             if self.take("&") {
-                let last = commands.last_mut().expect("there is one");
+                let last = commands.last_mut().expect("a pipeline starts with one command");
                 last.redirects.push(Redirect { fd: 2, to: Target::Same(1) });
             }
             self.gap();
@@ -189,7 +189,7 @@ impl Parser {
     fn command(&mut self) -> Read<Command> {
         self.depth += 1;
         if self.depth > DEPTH {
-            return Err(Unread::Wrong("commands stand too deep within each other".to_owned()));
+            return Err(Unread::Wrong("commands are nested too deeply".to_owned()));
         }
         let mut redirects = Vec::new();
         let what = match self.compound()? {
@@ -258,7 +258,8 @@ impl Parser {
         }
     }
 
-    /// `((` and what stands before `))`. Two brackets that are closed apart are commands within commands.
+    /// Parses `(( … ))` and returns the expression. Parentheses that are closed separately are nested
+    /// subshells instead.
     fn sum(&mut self) -> Option<String> {
         if !self.next_is("((") {
             return None;
@@ -280,7 +281,7 @@ impl Parser {
         None
     }
 
-    /// The empty brackets behind a function's name.
+    /// Consumes the `()` after a function name, if present.
     fn brackets(&mut self) -> bool {
         let from = self.at;
         self.blank();
@@ -336,7 +337,7 @@ impl Parser {
         }
     }
 
-    /// `[[ … ]]`, in which nothing is split, and `&&` and `<` belong to the test.
+    /// Parses `[[ … ]]`, where words are not split and `&&` and `<` are operators of the test.
     fn test(&mut self) -> Read<What> {
         let plain = |text: &str| Word(vec![Part { quoted: true, piece: Piece::Text(text.to_owned()) }]);
         self.take("[[");
@@ -468,7 +469,7 @@ impl Parser {
         Ok(What::Simple { sets, words })
     }
 
-    /// The values of an array, up to the closing bracket.
+    /// Parses the elements of an array up to the closing parenthesis.
     fn array(&mut self, name: String, adds: bool) -> Read<What> {
         let mut values = Vec::new();
         loop {
@@ -504,7 +505,7 @@ impl Parser {
             () if self.take("<<") => redirect(input, Target::Here(self.here_document()?)),
             () if self.take("<") => {
                 self.blank();
-                // `< <(COMMAND)` reads what a command prints.
+                // `< <(COMMAND)` reads the output of a command.
                 if self.take("<(") {
                     let piece = self.inner()?;
                     return redirect(input, Target::Here(Word(vec![Part { quoted: false, piece }])));
@@ -532,7 +533,7 @@ impl Parser {
         }
     }
 
-    /// The lines behind this one up to the word that ends them.
+    /// Parses a here-document: the lines after the current one, up to the delimiter.
     fn here_document(&mut self) -> Read<Word> {
         let indented = self.take("-");
         let delimiter = self.operand()?;
@@ -552,7 +553,7 @@ impl Parser {
             let line = if indented { line.trim_start_matches('\t') } else { &line };
             let is_last = length == rest.len();
             if line == end {
-                // The line break before what follows belongs to the line of the command.
+                // Parsing resumes here after the newline that ends the command's own line.
                 self.here = Some(at + length + usize::from(!is_last));
                 break;
             }
@@ -571,13 +572,13 @@ impl Parser {
     }
 }
 
-/// Whether a function may have this name.
+/// True if `name` is a valid function name.
 fn is_function(name: &str) -> bool {
     name.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
         && name.chars().all(|c| c.is_ascii_alphanumeric() || "_-.:".contains(c))
 }
 
-/// The name before `=` or `+=`, if nothing stands behind it.
+/// If `word` is exactly `NAME=` or `NAME+=`, returns the name and whether it appends.
 fn array(word: &Word) -> Option<(String, bool)> {
     let name = word.plain()?.strip_suffix('=')?;
     let adds = name.ends_with('+');

@@ -1,4 +1,4 @@
-//! What the shell's language means.
+//! Tests of the shell parser.
 
 use super::*;
 use proptest::prelude::*;
@@ -67,7 +67,7 @@ fn loops_lists_and_here_documents() {
     assert_eq!(list.0[1].text, "next");
 }
 
-/// Whoever quotes a text gets it back, and every text is answered.
+/// Generates fragments of shell syntax for the property tests.
 fn piece() -> impl Strategy<Value = String> {
     prop_oneof![
         "[ -~\n]{0,12}",

@@ -1,9 +1,9 @@
-//! Words: quotes, variables, and commands whose output stands in them.
+//! Parses words: quoting, variables and command substitution.
 
 use super::*;
 
 impl Parser {
-    /// A word; the next character belongs to one.
+    /// Parses a word. The next character must be part of one.
     pub(super) fn word(&mut self) -> Read<Word> {
         let mut parts = Vec::new();
         let mut text = String::new();
@@ -51,7 +51,7 @@ impl Parser {
         Ok(text)
     }
 
-    /// What stands between double quotation marks, or a whole here-document.
+    /// Parses the inside of double quotes, or a whole here-document if `end` is `None`.
     pub(super) fn quoted_until(&mut self, end: Option<char>) -> Read<Word> {
         let mut parts = Vec::new();
         let mut text = String::new();
@@ -97,13 +97,13 @@ impl Parser {
         let text = self.until('`')?;
         let mut inner = Parser { chars: text.chars().collect(), at: 0, here: None, depth: self.depth + 1 };
         let list = inner.list(&[]).map_err(|why| match why {
-            Unread::More => Unread::Wrong("unexpected end of the command between `".to_owned()),
+            Unread::More => Unread::Wrong("incomplete command between backticks".to_owned()),
             wrong => wrong,
         })?;
         Ok(Part { quoted, piece: Piece::Output(Arc::new(list)) })
     }
 
-    /// Commands up to the bracket that closes them.
+    /// Parses a command substitution up to its closing parenthesis.
     pub(super) fn inner(&mut self) -> Read<Piece> {
         self.depth += 1;
         let list = self.list(&[])?;
@@ -111,7 +111,7 @@ impl Parser {
         if self.take(")") { Ok(Piece::Output(Arc::new(list))) } else { Err(Unread::More) }
     }
 
-    /// What stands behind `${`.
+    /// Parses a parameter expansion after `${`.
     pub(super) fn braced(&mut self) -> Read<Piece> {
         let counts = self.next_is("#") && !self.next_is("#}") && self.take("#");
         let special = self.peek().filter(|c| "?!$#@*".contains(*c));
@@ -140,7 +140,7 @@ impl Parser {
             (false, None) => Err(Unread::More),
             (false, _) => {
                 let rest = self.until('}')?;
-                Err(Unread::Wrong(format!("${{{name}{rest}}}: this shell has no such substitution")))
+                Err(Unread::Wrong(format!("${{{name}{rest}}}: this shell does not support this substitution")))
             }
         }
     }
@@ -148,7 +148,7 @@ impl Parser {
     pub(super) fn up_to_brace(&mut self) -> Read<Word> {
         self.depth += 1;
         if self.depth > DEPTH {
-            return Err(Unread::Wrong("commands stand too deep within each other".to_owned()));
+            return Err(Unread::Wrong("commands are nested too deeply".to_owned()));
         }
         let mut word = self.quoted_until(Some('}'))?;
         self.depth -= 1;
@@ -160,7 +160,7 @@ impl Parser {
         Ok(word)
     }
 
-    /// What begins with a dollar sign; `None` if it is nothing but one.
+    /// Parses the expansion after a `$`. Returns `None` if the `$` is literal.
     pub(super) fn dollar(&mut self, quoted: bool) -> Read<Option<Part>> {
         let piece = match self.peek() {
             Some('(') if self.next_is("((") => {

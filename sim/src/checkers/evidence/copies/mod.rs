@@ -6,7 +6,8 @@
 //! 1. a setting or an operator allowed its election from outside the ISR and the ELR,
 //! 2. a disk fault destroyed its own copy, and it is elected nevertheless: as the last known leader, because the cluster
 //!    has no ELR, or because faults destroyed `min.insync.replicas` copies, or
-//! 3. it stayed in the ELR while it was no replica (`returned.rs`), or the quorum lost a change of the partition.
+//! 3. it stayed in the ELR while it was not a replica (`readded.rs`), or the quorum lost a change of the
+//!    partition.
 
 use std::ops::Range;
 
@@ -18,7 +19,7 @@ use crate::world::SimTime;
 /// A kind of fault that can remove or change data on a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FaultKind {
-    /// A power loss, which takes what was not flushed.
+    /// A power loss, which discards unflushed data.
     PowerLoss,
     /// An IO error took a log directory offline.
     Failed,
@@ -35,16 +36,15 @@ pub enum FaultKind {
 /// A fault of one node's disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DiskFault {
-    /// The kind of fault.
     pub kind: FaultKind,
-    /// The time of the fault.
     pub at: SimTime,
-    /// Chaos chose it while enough other nodes held the data, so it does not count towards a loss.
+    /// True if the nemesis injected it while enough other nodes held the data, so it does not count towards a
+    /// loss.
     pub covered: bool,
 }
 
 impl DiskFault {
-    /// Returns the exemption that this fault gives.
+    /// Returns the kind of exemption that this fault justifies.
     pub fn excuse(self) -> Excuse {
         match self.kind {
             FaultKind::PowerLoss => Excuse::PowerLoss,
@@ -75,7 +75,6 @@ impl DiskFault {
 pub struct ReplicaFault {
     /// The broker of the replica.
     pub broker: i32,
-    /// The fault.
     pub fault: DiskFault,
     /// The replica's log end offset before the fault. Later records are not affected.
     pub log_end: i64,
@@ -107,7 +106,7 @@ pub struct Election {
     pub allowed_by: Option<&'static str>,
     /// The ISR and the ELR were empty, and the broker was the last known leader.
     pub last_known_leader: bool,
-    /// The broker had stayed in the ELR while it was no replica.
+    /// The broker had stayed in the ELR while it was not a replica.
     pub stayed_eligible: bool,
 }
 
@@ -272,7 +271,7 @@ impl Copies {
 }
 
 impl LostCopy {
-    /// Returns the fault, unless the settings promise that committed records survive it.
+    /// Returns the fault, unless the settings guarantee that committed records survive it.
     fn valid_fault(&self, rules: Durability) -> Option<DiskFault> {
         self.fault.filter(|fault| fault.kind != FaultKind::PowerLoss || !rules.flushed)
     }

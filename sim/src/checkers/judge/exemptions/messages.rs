@@ -124,7 +124,8 @@ impl<'a> PartitionView<'a> {
         deleted.or_else(|| self.corrupt_on_leader(offset)).or_else(|| self.missing_on_real_nodes(message))
     }
 
-    /// Judges by what a client can see of real nodes: its own settings, and the leaders in the metadata.
+    /// Decides from what a client can observe on real nodes: its own settings, and the leaders in the
+    /// metadata.
     fn missing_on_real_nodes(self, message: Option<Message>) -> Option<Exemption> {
         let real_nodes = self.judge.real_nodes.as_ref()?;
         let weak_acks = message.and_then(|message| self.producer(message)).and_then(|producer| {

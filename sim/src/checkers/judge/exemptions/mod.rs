@@ -1,7 +1,7 @@
 //! Decides for each finding whether there is evidence that exempts it.
 //!
-//! Every rule starts from the record, replica or vote of the finding and looks for the events that affected it. The
-//! submodules have the rules for each group of checkers; this file has the questions that they share.
+//! Every rule starts from the record, replica or vote of the finding and looks for the events that affected
+//! it. The submodules have the rules for each group of checkers; this file has the queries that they share.
 
 mod duplicates;
 mod groups;
@@ -21,7 +21,7 @@ use crate::checkers::replicas::losses::Evidence;
 use crate::checkers::replicas::state::Partition;
 use crate::checkers::{Breach, Cause, Checker, Detail, Excuse, Subject};
 
-/// A partition, with all that the judge knows.
+/// A partition, with access to all evidence that the checkers have collected.
 #[derive(Clone, Copy)]
 pub(super) struct PartitionView<'a> {
     judge: &'a Judge,

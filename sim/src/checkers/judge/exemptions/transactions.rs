@@ -41,7 +41,7 @@ impl PartitionView<'_> {
             (outcome.fate, outcome.marker),
             (Fate::Aborted, Some((_, true))) | (Fate::Committed, Some((_, false)))
         );
-        // The drop took the record itself, or the marker that ended it.
+        // The drop removed the record itself, or the marker that ended it.
         let dropped = || {
             self.committed_loss(|dropped| {
                 let committed = dropped.committed();
@@ -61,7 +61,7 @@ impl PartitionView<'_> {
         let outcome = self.place().and_then(|at| judge.transactions.outcome(at, offset));
         let (began, since) =
             outcome.as_ref().map_or_else(Default::default, |outcome| (outcome.began, outcome.since));
-        // Without verification a leader accepts a batch that its producer has given up (KIP-890).
+        // Without verification, a leader accepts a batch that its producer has abandoned (KIP-890).
         let late =
             outcome.is_none() && settings.shared_transaction_epochs && !settings.verifies_transactions();
         let unverified = late.then(|| {

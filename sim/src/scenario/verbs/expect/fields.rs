@@ -1,4 +1,4 @@
-//! What an expectation may say.
+//! Schema of an expectation.
 
 use super::{ExpectField, Subject};
 use crate::scenario::names::{REFERENCE, WHO};
@@ -9,8 +9,8 @@ const BOUNDS: Object = Object {
     name: "bounds",
     doc: "A lower bound, an upper bound, or both; or a value that is not allowed.",
     fields: &[
-        opt("at_least", Shape::Number, "Not less than this."),
-        opt("at_most", Shape::Number, "Not more than this."),
+        opt("at_least", Shape::Number, "Inclusive lower bound."),
+        opt("at_most", Shape::Number, "Inclusive upper bound."),
         opt("not", Shape::Json, "Any value except this one."),
     ],
 };
@@ -25,8 +25,8 @@ const TIME_BOUNDS: Object = Object {
     name: "bounds of time",
     doc: "A lower bound, an upper bound, or both; or a value that is not allowed.",
     fields: &[
-        opt("at_least", TIME, "Not less than this."),
-        opt("at_most", TIME, "Not more than this."),
+        opt("at_least", TIME, "Inclusive lower bound."),
+        opt("at_most", TIME, "Inclusive upper bound."),
         opt("not", Shape::Json, "Any value except this one."),
     ],
 };
@@ -49,10 +49,10 @@ const RATE: Shape = Shape::Object(&Object {
     doc: "A rate is measured over a window of time. The last step that changed something must be \
           before the window.",
     fields: &[
-        opt("at_least", PER_SECOND, "Not less than this."),
-        opt("at_most", PER_SECOND, "Not more than this."),
+        opt("at_least", PER_SECOND, "Inclusive lower bound."),
+        opt("at_most", PER_SECOND, "Inclusive upper bound."),
         opt("not", Shape::Json, "Any value except this one."),
-        req("over", Shape::Duration, "The length of the window. It ends now."),
+        req("over", Shape::Duration, "The length of the window, which ends at the current time."),
     ],
 });
 
@@ -65,12 +65,12 @@ const NOT: Object = Object {
 
 const ID: Shape = Shape::Either(
     &[Shape::Int(-1, 1_000_000), Shape::Text, REFERENCE],
-    "a broker id, a name kept with \"as\", or a reference",
+    "a broker id, an alias defined with \"as\", or a reference",
 );
 
 const LEADER: Shape = Shape::Either(
     &[Shape::Int(-1, 1_000_000), Shape::Text, Shape::List(&ID), REFERENCE, Shape::Object(&NOT)],
-    "a broker id, a list of ids, \"none\", a name kept with \"as\", or { \"not\": … }",
+    "a broker id, a list of ids, \"none\", an alias defined with \"as\", or { \"not\": … }",
 );
 
 const HAS_LACKS: Object = Object {
@@ -98,11 +98,11 @@ const WORD: Shape = Shape::Either(&[Shape::Text, Shape::Object(&NOT)], "a word, 
 
 const TRUTH: Shape = Shape::Either(&[Shape::Bool, Shape::Object(&NOT)], "true or false");
 
-/// What an expectation can be about.
+/// Keys that select the subject of an expectation.
 pub(super) const SUBJECTS: [&str; 7] =
     ["partition", "topic", "client", "group", "quorum", "node", "violation"];
 
-/// The fields that an expectation on a subject takes.
+/// Returns the fields that are valid for a subject.
 pub(super) fn expectation_fields(subject: &Subject) -> &'static [ExpectField] {
     use ExpectField::*;
     match subject {
@@ -138,20 +138,20 @@ pub(super) fn expectation_fields(subject: &Subject) -> &'static [ExpectField] {
 pub(in crate::scenario) const EXPECT: Shape = Shape::Object(&Object {
     id: ObjectId::Expectation,
     name: "an expectation",
-    doc: "One subject (partition to violation) and its fields. All fields must hold at the same moment.",
+    doc: "An expectation has one subject (the keys from partition to violation) and conditions on its fields. All fields must hold at the same moment.",
     fields: &[
         opt("partition", Shape::Text, "A partition such as purchases-0."),
         opt("topic", Shape::Text, "All partitions of a topic."),
         opt(
             "client",
             Shape::Text,
-            "A client, with all its instances and restarts; or a command in the background, of which only \
-             \"printed\" is known.",
+            "A client, with all its instances and restarts; or a background command, for which only \
+             \"printed\" is available.",
         ),
         opt("group", Shape::Text, "A consumer group."),
-        opt("quorum", Shape::Bool, "true: the metadata quorum."),
+        opt("quorum", Shape::Bool, "Set to true to select the metadata quorum."),
         opt("node", WHO, "A node."),
-        opt("violation", WORD, "The name of a checker that has found a violation by now."),
+        opt("violation", WORD, "The name of a checker that has already reported a violation."),
         opt("leader", LEADER, "The broker id of the leader."),
         opt("isr", SET, "The in-sync replicas, in any order."),
         opt("isr_size", NUMBER, "The number of in-sync replicas."),
@@ -164,12 +164,12 @@ pub(in crate::scenario) const EXPECT: Shape = Shape::Object(&Object {
         opt("sent", NUMBER, "Messages that the client has produced."),
         opt("acked", NUMBER, "Messages that were acknowledged."),
         opt("failed", NUMBER, "Messages that failed and are certainly not in the log."),
-        opt("indefinite", NUMBER, "Messages with an unknown outcome: given up, but perhaps in the log."),
+        opt("indefinite", NUMBER, "Messages with an unknown outcome: they failed, but may be in the log."),
         opt("received", NUMBER, "Records received."),
-        opt("lost", NUMBER, "Messages that were acknowledged and are gone."),
+        opt("lost", NUMBER, "Messages that were acknowledged but are missing from the log."),
         opt("duplicated", NUMBER, "Extra copies of messages in the log."),
         opt("processed", NUMBER, "Records processed."),
-        opt("reprocessed", NUMBER, "Records processed again."),
+        opt("reprocessed", NUMBER, "Records that were processed more than once."),
         opt(
             "missed",
             NUMBER,
@@ -181,7 +181,7 @@ pub(in crate::scenario) const EXPECT: Shape = Shape::Object(&Object {
                 &[Shape::Number, Shape::Object(&BOUNDS), Shape::Map(&NUMBER)],
                 "a number, or offsets by partition",
             ),
-            "Of a client: committed transactions. Of a group: committed offsets.",
+            "For a client: committed transactions. For a group: committed offsets.",
         ),
         opt("aborted", NUMBER, "Aborted transactions."),
         opt("acked_rate", RATE, "Acknowledged messages per second."),
@@ -191,22 +191,22 @@ pub(in crate::scenario) const EXPECT: Shape = Shape::Object(&Object {
             Shape::Object(&Object {
                 id: ObjectId::Latencies,
                 name: "latencies",
-                doc: "Time from send to acknowledgement. A plain duration is the highest allowed value.",
+                doc: "Time from send to acknowledgement. A plain duration is an upper bound.",
                 fields: &[
                     opt("p50", TIMES, "Median."),
                     opt("p99", TIMES, "99th percentile."),
-                    opt("max", TIMES, "The highest latency."),
+                    opt("max", TIMES, "Maximum."),
                     opt(
                         "over",
                         Shape::Duration,
-                        "Only the last acknowledgements, over this time. Default: the whole run.",
+                        "Consider only the acknowledgements in a window of this length that ends now. Default: the whole run.",
                     ),
                 ],
             }),
             "Time from send to acknowledgement.",
         ),
-        opt("last_error", WORD, "Kafka's name for the error of the last refused attempt, or \"none\"."),
-        opt("printed", WORD, "A text that a command in the background has printed."),
+        opt("last_error", WORD, "Kafka's name for the error of the last failed attempt, or \"none\"."),
+        opt("printed", WORD, "A string that a background command has printed."),
         opt("state", WORD, "The state of a node or a group."),
         opt("members", NUMBER, "The number of members of a group."),
         opt(
@@ -217,7 +217,7 @@ pub(in crate::scenario) const EXPECT: Shape = Shape::Object(&Object {
         opt(
             "lag",
             NUMBER,
-            "Of a group: the sum of high watermark − committed offset over its partitions. Of the quorum: \
+            "For a group: the sum of high watermark − committed offset over its partitions. For the quorum: \
              how far the slowest voter is behind.",
         ),
         opt("rebalances", NUMBER, "The number of completed rebalances."),

@@ -1,4 +1,4 @@
-//! Expectations: a subject, and what its fields must be.
+//! Syntax of the `expect` verb: a subject, and matchers for its fields.
 
 mod field;
 mod fields;
@@ -21,7 +21,6 @@ pub use field::{ExpectField, Quantile};
 pub(in crate::scenario) use fields::EXPECT as EXPECT_SHAPE;
 use fields::{SUBJECTS, expectation_fields};
 
-/// The verb `expect`.
 pub(super) static EXPECT: Form = Form {
     key: opt("expect", EXPECT_SHAPE, "Check a condition. The run fails if it does not hold."),
     beside: &["within", "for"],
@@ -31,22 +30,21 @@ pub(super) static EXPECT: Form = Form {
     },
 };
 
-/// What may stand beside `expect`.
+/// Keys that can accompany `expect`.
 pub(super) const BESIDE: [Field; 2] = [
-    opt("within", Shape::Duration, "expect: wait up to this time until the condition holds."),
-    opt("for", Shape::Duration, "expect: from then on, the condition must hold for this time."),
+    opt("within", Shape::Duration, "expect: wait up to this long for the condition to hold."),
+    opt("for", Shape::Duration, "expect: once the condition holds, it must keep holding for this long."),
 ];
 
-/// What must hold.
+/// A condition that must hold.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Expect {
-    /// What it is about.
     pub on: Subject,
-    /// The fields, in the order of the file.
+    /// Field names and their matchers, in file order.
     pub fields: Vec<(ExpectField, Want)>,
-    /// Becomes true within this time.
+    /// Maximum time to wait for the condition to become true.
     pub within: Option<Duration>,
-    /// Then holds for this time.
+    /// Time for which the condition must then keep holding.
     pub holds_for: Option<Duration>,
 }
 
@@ -67,66 +65,57 @@ impl Expect {
     }
 }
 
-/// What an expectation is about.
+/// The subject of an expectation.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Subject {
-    /// One partition.
     Partition(String, i32),
     /// All partitions of a topic.
     Topic(String),
-    /// A client.
     Client(String),
-    /// A group.
     Group(String),
-    /// The metadata quorum.
     Quorum,
-    /// A node.
     Node(Who),
-    /// A checker's finding.
+    /// A violation, matched by the name of its checker.
     Violation(Want),
 }
 
-/// What a field must be.
+/// A condition on one field of an expectation.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Want {
-    /// This number (times in milliseconds, rates per second).
+    /// An exact number. Times are in milliseconds, and rates per second.
     Number(f64),
-    /// Between these.
+    /// Inclusive lower and upper bounds.
     Between(Option<f64>, Option<f64>),
-    /// A rate between these over a window.
+    /// Inclusive bounds for a rate over the window `over`.
     Rate {
-        /// Not less.
         at_least: Option<f64>,
-        /// Not more.
         at_most: Option<f64>,
-        /// The window.
         over: Duration,
     },
-    /// This word.
+    /// An exact string.
     Word(String),
-    /// True or false.
     Truth(bool),
-    /// One broker; `none` is the name `none`, ids are written out.
+    /// One broker. The absence of a broker is the name `none`, and an id is its decimal string.
     Id(Who),
     /// Any of these brokers (`leader`).
     AnyOf(Vec<Who>),
     /// Exactly this set of brokers.
     Set(Vec<Who>),
-    /// These brokers in this order.
+    /// Exactly these brokers, in this order.
     Ordered(Vec<Who>),
-    /// All of the first, none of the second.
+    /// All of the first list, and none of the second.
     HasLacks(Vec<Who>, Vec<Who>),
     /// Offsets by partition.
     Each(SortedMap<String, Want>),
     /// Latencies in milliseconds, over a window that ends now or else over the whole run.
     Quantiles(Vec<(Quantile, Want)>, Option<Duration>),
-    /// Lists of partitions by member.
+    /// Partitions by member.
     Lists(SortedMap<String, Vec<String>>),
-    /// Anything but this.
+    /// Negation.
     Not(Box<Want>),
 }
 
-/// Refuses a name that no checker gives, neither in a run nor of a history.
+/// Rejects a name that belongs to neither a run checker nor a history checker.
 pub(in crate::scenario) fn checker_name(name: &str, span: &Range<usize>) -> Result<(), Problem> {
     let mut known: Vec<&str> = Checker::ALL.iter().map(|checker| checker.name()).collect();
     let of_histories = HISTORY_ANOMALIES.iter().map(|(name, _)| *name);
@@ -142,7 +131,6 @@ pub(in crate::scenario) fn checker_name(name: &str, span: &Range<usize>) -> Resu
     Err(problem.help(suggestion(name, &known).unwrap_or_else(|| known.join(", "))))
 }
 
-/// Reads an expectation.
 pub(in crate::scenario) fn expect(
     tree: &Tree,
     within: Option<&Tree>,
@@ -178,8 +166,8 @@ pub(in crate::scenario) fn expect(
     Ok(Expect { on, fields, within: within.transpose()?, holds_for: holds_for.transpose()? })
 }
 
-/// Refuses rates over windows that cannot fit: a window begins no earlier than the last step that changed something.
-/// `since` is how long ago that is at most, in nanoseconds.
+/// Rejects rate windows that can never fit, since a window must not start before the last step that changed
+/// something. `since` is an upper bound for the time since that step, in nanoseconds.
 pub(in crate::scenario) fn windows(steps: &[Step], trees: &[Tree], since: &mut u64) -> Result<(), Problem> {
     for step in steps {
         let tree = &trees[step.index];
@@ -200,7 +188,7 @@ pub(in crate::scenario) fn windows(steps: &[Step], trees: &[Tree], since: &mut u
                 let each = since.saturating_sub(before);
                 *since = since.saturating_add(each.saturating_mul(rounds.saturating_sub(1)));
             }
-            // Whoever is stopped may take his time.
+            // A shutdown can take arbitrarily long.
             Verb::Stop(_, true) => *since = u64::MAX,
             _ => *since = 0,
         }
@@ -220,7 +208,7 @@ fn fits(expect: &Tree, since: u64) -> Result<(), Problem> {
         if window.0 > since {
             let passed = Duration(since);
             let text = format!(
-                "a window of {window} is too long: the last step that changed something is at most {passed} ago"
+                "a window of {window} is too long: the last step that changed something was at most {passed} ago"
             );
             return Err(Problem::new(over.span.clone(), text).help(format!(
                 "put {{ \"wait\": \"{window}\" }} before this step, or add \"within\" to it, which waits for the window"
@@ -230,7 +218,7 @@ fn fits(expect: &Tree, since: u64) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Refuses rates at the end, when clients have stopped.
+/// Rejects rates in `finally`, when the clients have already stopped.
 pub(in crate::scenario) fn no_rates(expect: &Tree) -> Result<(), Problem> {
     rate_entries(expect).next().map_or(Ok(()), |entry| {
         let text = format!("{} cannot be measured at the end: all clients have stopped", entry.key);
@@ -238,7 +226,7 @@ pub(in crate::scenario) fn no_rates(expect: &Tree) -> Result<(), Problem> {
     })
 }
 
-/// The entry that says what an expectation is about. `partition` is a field when `node` is the subject.
+/// Finds the entry that selects the subject. `partition` is an ordinary field if `node` is present.
 fn subject_of(tree: &Tree) -> Result<&Entry, Problem> {
     if let Some(node) = tree.entries().iter().find(|e| e.key == "node") {
         return Ok(node);
@@ -304,7 +292,7 @@ fn read_subject(entry: &Entry, names: &mut Names<'_>) -> Result<Subject, Problem
     })
 }
 
-/// What a field must be: by the field's kind.
+/// Parses the matcher for a field, according to the field's type.
 fn want(field: ExpectField, subject: &Subject, tree: &Tree, names: &mut Names<'_>) -> Result<Want, Problem> {
     if let Some(inner) = negated(tree) {
         return Ok(Want::Not(Box::new(want(field, subject, inner, names)?)));
@@ -319,7 +307,7 @@ fn want(field: ExpectField, subject: &Subject, tree: &Tree, names: &mut Names<'_
             let found = tree.text().ok_or_else(|| wrong(tree, "a state"))?;
             if !known.contains(&found) {
                 return Err(Problem::new(tree.span.clone(), format!("\"{found}\" is not a state of a node"))
-                    .help(suggestion(found, &known).expect("few states")));
+                    .help(suggestion(found, &known).expect("the list of states is short enough to be suggested in full")));
             }
             word(tree)
         }
@@ -338,7 +326,7 @@ fn want(field: ExpectField, subject: &Subject, tree: &Tree, names: &mut Names<'_
     }
 }
 
-/// The states of groups of both protocols.
+/// Group states of both the classic and the consumer protocol.
 const GROUP_STATES: [&str; 7] =
     ["Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Assigning", "Reconciling", "Dead"];
 
@@ -351,7 +339,7 @@ fn group_state(tree: &Tree) -> Result<Want, Problem> {
     word(tree)
 }
 
-/// Lists of partitions by the names of processes.
+/// Parses lists of partitions, keyed by process name.
 fn assigned(tree: &Tree) -> Result<Want, Problem> {
     let mut lists = SortedMap::new();
     for entry in tree.entries() {
@@ -367,7 +355,7 @@ fn assigned(tree: &Tree) -> Result<Want, Problem> {
     Ok(Want::Lists(lists))
 }
 
-/// Offsets by partition, or their sum.
+/// Parses offsets by partition, or their sum.
 fn committed(tree: &Tree) -> Result<Want, Problem> {
     let by_partition = tree.entries().iter().any(|e| !["at_least", "at_most"].contains(&e.key.as_str()));
     if !by_partition {
@@ -389,7 +377,7 @@ fn wrong(tree: &Tree, expected: &str) -> Problem {
     Problem::new(tree.span.clone(), format!("found {}, expected {expected}", tree.what()))
 }
 
-/// `{ "not": … }`, alone.
+/// Returns the operand of `{ "not": … }`, if `not` is the only key.
 fn negated(tree: &Tree) -> Option<&Tree> {
     match tree.entries() {
         [only] if only.key == "not" => Some(&only.value),
@@ -422,7 +410,7 @@ fn id(tree: &Tree, names: &mut Names<'_>) -> Result<Who, Problem> {
         },
         Kind::Text(t) if t == "none" => Ok(Who::Name(t.clone())),
         Kind::Text(_) | Kind::Map(_) => who(tree, names),
-        _ => Err(wrong(tree, "a broker id, a name kept with \"as\", or a reference")),
+        _ => Err(wrong(tree, "a broker id, an alias defined with \"as\", or a reference")),
     }
 }
 
@@ -450,7 +438,7 @@ fn set(tree: &Tree, names: &mut Names<'_>) -> Result<Want, Problem> {
     }
 }
 
-/// A plain number, a duration in milliseconds, a rate per second.
+/// Parses a plain number, a duration (as milliseconds) or a rate (per second).
 fn quantity(tree: &Tree) -> Result<f64, Problem> {
     match &tree.kind {
         Kind::Number(n) => n.parse().map_err(|_| wrong(tree, "a number")),
@@ -480,7 +468,7 @@ fn number(tree: &Tree) -> Result<Want, Problem> {
     }
 }
 
-/// No latency is exact: a plain one is the longest that is allowed.
+/// Parses a latency. A plain value is an upper bound, since latencies are never exact.
 fn limit(tree: &Tree) -> Result<Want, Problem> {
     Ok(match number(tree)? {
         Want::Number(most) => Want::Between(None, Some(most)),

@@ -1,5 +1,5 @@
-//! What follows from a change of a member: the topics that regular expressions name, a new group epoch, new targets, and
-//! the member's own step towards its target, each as a record or none.
+//! Consequences of a member change: regular expression resolution, a new group epoch, new targets, and the
+//! member's next reconciliation step. Each may produce records.
 
 use alloc::borrow::Cow;
 use alloc::format;
@@ -19,10 +19,10 @@ use super::may_assign;
 use crate::coordinator::runtime::Records;
 use crate::mutant::Mutant;
 
-/// A regular expression may not compile to more.
+/// Maximum size of a compiled regular expression, in bytes.
 const REGEX_LIMIT: usize = 1 << 20;
 
-/// Compiles a regular expression as RE2 reads it; names of topics are matched as a whole.
+/// Compiles a regular expression with RE2 syntax, anchored to match whole topic names.
 pub(super) fn compile(pattern: &str) -> Result<Regex, Refusal> {
     let compiled = RegexBuilder::new(pattern).unicode(false).size_limit(REGEX_LIMIT).build();
     let whole = compiled.and_then(|_| {
@@ -34,27 +34,27 @@ pub(super) fn compile(pattern: &str) -> Result<Regex, Refusal> {
     })
 }
 
-/// A member as it was, and as it is to be, and what goes with that.
+/// A change to one member of a group.
 pub(in crate::coordinator::group::consumer) struct Change<'a> {
-    /// The group as it is.
+    /// The group before the change.
     pub group: &'a ConsumerGroup,
-    /// The member as it is known; `None` if it is new.
+    /// The member before the change; `None` if it is new.
     pub before: Option<&'a Member>,
-    /// The id that a static member had before.
+    /// Previous member id of a replaced static member.
     pub replaces: Option<&'a Arc<str>>,
-    /// The member with what the request says.
+    /// The member updated from the request.
     pub member: Member,
-    /// What the member says that it has.
+    /// Partitions that the member reports as owned.
     pub reported: Option<&'a Partitions>,
 }
 
-/// What became of a [`Change`].
+/// Result of applying a [`MemberChange`].
 pub(in crate::coordinator::group::consumer) struct Outcome {
     pub member: Member,
 }
 
 impl Change<'_> {
-    /// All that follows from the change, as records.
+    /// Appends all records that follow from the change.
     pub(in crate::coordinator::group::consumer) fn carry_out(
         mut self,
         cx: &Cx<'_, '_>,
@@ -68,7 +68,7 @@ impl Change<'_> {
         let resubscribed =
             |before: &Member| before.topics != self.member.topics || before.regex != self.member.regex;
         let mut bump = self.before.is_none_or(resubscribed);
-        // The group as it will be, as far as what follows needs it.
+        // A view of the group with the change applied.
         let mut draft = Draft { regexes: Cow::Borrowed(&group.regexes), group, change: &self };
         bump |= draft.resolve(cx, records)?;
         let (mut epoch, mut target_epoch) = (group.epoch, group.target_epoch);
@@ -108,7 +108,7 @@ impl Change<'_> {
     }
 }
 
-/// A group with a change that is not written yet.
+/// A group with a change that has not been written yet.
 struct Draft<'a> {
     group: &'a ConsumerGroup,
     change: &'a Change<'a>,
@@ -116,7 +116,7 @@ struct Draft<'a> {
 }
 
 impl Draft<'_> {
-    /// The members as they will be.
+    /// Returns the members after the change.
     pub(super) fn members(&self) -> impl Iterator<Item = &Member> {
         let changed = &self.change.member;
         let replaced = self.change.replaces;
@@ -129,13 +129,13 @@ impl Draft<'_> {
         names_of(&self.regexes, member)
     }
 
-    /// The topics that anybody subscribed to.
+    /// Returns the topics that any member subscribes to.
     fn all_names(&self) -> SortedSet<Arc<str>> {
         all_names(&self.regexes, self.members())
     }
 
-    /// Looks which topics the regular expressions name, if one is new or topics have changed. Whether that is a reason
-    /// for a new epoch.
+    /// Resolves the regular expressions if one is new or the topics have changed. Returns true if that
+    /// requires a new group epoch.
     fn resolve(&mut self, cx: &Cx<'_, '_>, records: &mut Records) -> Result<bool, Refusal> {
         let pattern = &self.change.member.regex;
         let is_new = !pattern.is_empty() && !self.regexes.contains_key(pattern);
@@ -211,7 +211,7 @@ pub(super) fn all_names<'m>(
     all
 }
 
-/// Lets the assignor decide, and writes what is different from before.
+/// Runs the assignor and appends records for the targets that changed.
 fn compute_targets<'m>(
     cx: &Cx<'_, '_>,
     group: &ConsumerGroup,

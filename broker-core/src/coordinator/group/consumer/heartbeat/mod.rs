@@ -1,8 +1,8 @@
-//! ConsumerGroupHeartbeat: joining, staying, leaving; and the end of members that are not heard of.
+//! ConsumerGroupHeartbeat: joining, staying in and leaving a group, and fencing of expired members.
 //!
-//! A heartbeat takes up to five decisions, each of which is a record or none: what the member says of itself, which
-//! topics its regular expression names, whether a new group epoch begins, what everybody is to have in it, and the
-//! member's own step towards that.
+//! A heartbeat has up to five steps, each of which may produce records: update the member's metadata, resolve
+//! its regular expression, bump the group epoch, compute the target assignment, and reconcile the member with
+//! its target.
 
 mod change;
 
@@ -33,31 +33,24 @@ use crate::net::RequestToken;
 pub(super) use change::{Change, Outcome};
 use change::{all_names, compile};
 
-/// What is answered when a write is committed.
+/// The response to send once a write is committed.
 #[derive(Clone, Debug)]
 pub enum Answer {
-    /// Nobody asked.
+    /// No request is waiting.
     Nobody,
-    /// A ConsumerGroupHeartbeat.
     Heartbeat {
-        /// The request.
         token: RequestToken,
-        /// The member's id.
         member: Arc<str>,
-        /// Its epoch now.
         epoch: i32,
-        /// How often it is to ask, in milliseconds.
+        /// Heartbeat interval for the member, in milliseconds.
         interval_ms: i32,
-        /// What it has, if that is told.
+        /// The member's assignment, if the response includes it.
         assignment: Option<Partitions>,
     },
-    /// A JoinGroup.
     Join(compat::Joined),
-    /// A SyncGroup.
     Sync(compat::Synced),
-    /// A LeaveGroup.
     Leave(compat::Left),
-    /// The group is one of the classic protocol now; perhaps by a JoinGroup.
+    /// The group was downgraded to the classic protocol, possibly by a JoinGroup.
     Downgraded(Option<compat::Joined>),
 }
 
@@ -101,7 +94,7 @@ fn told_assignment(partitions: &Partitions) -> told::Assignment {
     told::Assignment { topic_partitions: partitions.iter().map(of_topic).collect() }
 }
 
-/// Answers a heartbeat that is refused.
+/// Sends the error response to a rejected heartbeat.
 pub fn refuse(cx: &mut Cx<'_, '_>, token: RequestToken, refusal: &Refusal) {
     let response = ConsumerGroupHeartbeatResponse {
         error_code: refusal.error.0,
@@ -115,14 +108,14 @@ fn invalid(message: &str) -> Refusal {
     Refusal::new(ErrorCode::INVALID_REQUEST, message)
 }
 
-/// What is wrong with a request, whatever the group is.
+/// Validates a request independently of the group's state.
 fn validate(
     cx: &Cx<'_, '_>,
     version: i16,
     request: &ConsumerGroupHeartbeatRequest<'_>,
 ) -> Result<(), Refusal> {
     let empty = |text: &Option<Cow<'_, str>>| text.as_ref().is_some_and(|text| text.trim().is_empty());
-    // Since version 1 members draw their ids themselves.
+    // Since version 1, members generate their own ids.
     let needs_id = version >= 1 || request.member_epoch != 0;
     if needs_id && request.member_id.trim().is_empty() {
         return Err(invalid("MemberId can't be empty."));
@@ -176,13 +169,14 @@ fn may_assign(cx: &Cx<'_, '_>, group: &ConsumerGroup) -> bool {
     is_time_to_assign(group.target_ms, interval, cx.now_ms())
 }
 
-/// Whether a target may be computed after one of `last_ms`, 0 for none (`canComputeNextTargetAssignment`). If not, the
-/// next request of a member asks again. Where a wall clock was set back, nothing new is assigned until it is where it was.
+/// Returns true if a new target may be computed after the one at `last_ms`, which is 0 if there was none
+/// (`canComputeNextTargetAssignment`). Otherwise the next member request checks again. If the wall clock is
+/// set back, nothing is assigned until it has caught up.
 pub(super) fn is_time_to_assign(last_ms: i64, interval_ms: i64, now_ms: i64) -> bool {
     last_ms == 0 || interval_ms == 0 || now_ms >= last_ms.saturating_add(interval_ms)
 }
 
-/// A heartbeat, taken over from the frame.
+/// A decoded heartbeat with its sender and member id.
 struct Beat<'a> {
     sender: Sender<'a>,
     request: &'a ConsumerGroupHeartbeatRequest<'a>,
@@ -227,7 +221,7 @@ impl GroupShard {
         let mut records = cx.records();
         let (upgraded, upgrade) = self.consumer_or_upgraded(cx, &request.group_id, joins, &mut records)?;
         let known = self.consumer.get(&request.group_id);
-        let group = upgraded.as_ref().or(known).expect("there is one or the other");
+        let group = upgraded.as_ref().or(known).expect("the group either exists or was just created or upgraded");
         check_size(cx, group, &beat.member)?;
         let outcome = beat.decide(cx, group, &mut records)?;
         let fresh = !group.members.contains_key(&beat.member);
@@ -264,7 +258,7 @@ impl GroupShard {
         Ok(())
     }
 
-    /// The timers of a member that was heard of. `session` is that of a classic member.
+    /// Renews the timers of a member that made contact. `session` is the session timeout of a classic member.
     pub(super) fn heard_of_consumer(
         &mut self,
         cx: &Cx<'_, '_>,
@@ -330,7 +324,7 @@ impl GroupShard {
         Ok(())
     }
 
-    /// Takes members out of a group; those who stay share out anew with their next heartbeats.
+    /// Removes members from a group. The remaining members rebalance on their next heartbeats.
     pub(super) fn fence(
         &mut self,
         cx: &mut Cx<'_, '_>,
@@ -347,7 +341,7 @@ impl GroupShard {
         let mut records = cx.records();
         if self.may_downgrade(cx, group, &leaving) {
             compat::push_downgrade(cx, group, &leaving, None, &mut records);
-            // The one who left gets its answer too.
+            // The departing member also gets its response.
             let pending = Pending { group: id.clone(), answer, joined: Vec::new(), left: gone };
             self.write_consumer(cx, records, pending);
             let answer = Answer::Downgraded(None);
@@ -382,8 +376,9 @@ impl GroupShard {
         }
     }
 
-    /// The group; if there is none, or another kind of group that may become one, a new one, with what has to be
-    /// written for that. The flag says that classic members wait for an answer.
+    /// Returns `None` if the consumer-protocol group exists. Otherwise returns a new or upgraded group and
+    /// appends its records. The flag is true if a classic group was replaced, whose parked requests need a
+    /// response.
     fn consumer_or_upgraded(
         &self,
         cx: &Cx<'_, '_>,
@@ -398,7 +393,7 @@ impl GroupShard {
             let message = format!("Consumer group {id} not found.");
             let other_kind = self.classic.get(id).is_some();
             return Err(match other_kind {
-                true => self.consumer_group(id).expect_err("it is of another kind"),
+                true => self.consumer_group(id).expect_err("the id belongs to a classic group"),
                 false => Refusal::new(ErrorCode::GROUP_ID_NOT_FOUND, message),
             });
         }
@@ -433,7 +428,7 @@ fn partitions(asked: &[asked::TopicPartitions]) -> Partitions {
     all
 }
 
-/// A static member takes the place of the one before it: what that had is the new one's.
+/// Appends the records that replace a static member. The new member inherits the old one's assignment.
 pub(super) fn push_replacement(records: &mut Records, group: &ConsumerGroup, old: &Member, new: &Member) {
     let id = &*group.id;
     push_member_gone(records, id, &old.id);
@@ -443,7 +438,7 @@ pub(super) fn push_replacement(records: &mut Records, group: &ConsumerGroup, old
 }
 
 impl Beat<'_> {
-    /// What follows from the heartbeat.
+    /// Appends the records that follow from the heartbeat.
     fn decide(
         &self,
         cx: &Cx<'_, '_>,
@@ -489,7 +484,7 @@ impl Beat<'_> {
         change.carry_out(cx, records)
     }
 
-    /// The member with what the request says of it.
+    /// Returns the member updated from the request.
     fn updated(&self, before: Option<&Member>) -> Member {
         let request = self.request;
         let mut member = before.cloned().unwrap_or_else(|| Member::new(self.member.clone()));

@@ -1,4 +1,4 @@
-//! The group's leader: it waits for metadata of all topics of the group, and then assigns.
+//! The group leader's part of a rebalance: wait for metadata of all the group's topics, then assign.
 
 use alloc::format;
 use alloc::sync::Arc;
@@ -20,14 +20,14 @@ use crate::event::TopicPartition;
 use crate::io::Outputs;
 use crate::mutant::Mutant;
 
-/// The group's leader waits for metadata of all topics of the group, and then assigns.
+/// An assignment that the leader will compute once it has the metadata.
 #[derive(Clone, Debug)]
 pub(in crate::consumer) struct Leading {
     assignor: Assignor,
     members: Vec<Member>,
-    /// A static leader that returned goes on with its assignment.
+    /// True if a returning static leader keeps the existing assignment.
     skip: bool,
-    /// The answers that the metadata had when it began to wait.
+    /// Metadata update count when the wait started.
     updates: u64,
 }
 
@@ -74,7 +74,7 @@ impl Consumer {
         Ok(())
     }
 
-    /// Assigns once there is metadata of all topics.
+    /// Computes and sends the assignment once there is metadata for all topics.
     pub(in crate::consumer::coordinator) fn drive_leading(&mut self, now: Instant, out: &mut Outputs) {
         let with_racks = self.config.rack.is_some();
         let metadata = &self.net.metadata;
@@ -88,7 +88,7 @@ impl Consumer {
         if !is_fresh || !classic.group_topics.iter().all(is_known) {
             return;
         }
-        let leading = classic.leading.take().expect("just seen");
+        let leading = classic.leading.take().expect("the pending assignment was checked above");
         let snapshot = Arc::new(snapshot(&classic.group_topics, metadata, with_racks));
         classic.assignment_snapshot = Some(snapshot.clone());
         classic.snapshot = Some(snapshot);
@@ -123,7 +123,7 @@ impl Consumer {
     }
 }
 
-/// The last member gets the first one's first partition as well.
+/// Also gives the first member's first partition to the last member (for a mutant).
 fn give_twice(assignment: &mut Assignment) {
     let first = assignment.values().flatten().next().cloned();
     if let (Some(first), Some(last)) = (first, assignment.values_mut().next_back())

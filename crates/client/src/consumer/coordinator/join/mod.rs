@@ -1,5 +1,5 @@
-//! A rebalance by the classic protocol: what is given up before it, JoinGroup, the leader's assignment, SyncGroup, and
-//! what is taken over after it.
+//! A rebalance in the classic protocol: revocation, JoinGroup, the leader's assignment, SyncGroup, and
+//! applying the assignment.
 
 mod leader;
 mod protocol;
@@ -31,26 +31,26 @@ use crate::net::{Done, Outcome, SendOptions};
 pub(in crate::consumer) use leader::Leading;
 use protocol::{decode_assignment, subscription_of};
 
-/// The version of subscriptions and assignments that is written: Kafka's latest.
+/// Version in which subscriptions and assignments are written: Kafka's latest.
 const PROTOCOL_VERSION: i16 = 3;
 const PROTOCOL_TYPE: &str = "consumer";
-/// JoinGroup is answered when the rebalance is over; so much later it is given up.
+/// Added to the rebalance timeout for JoinGroup's request timeout, since the response comes only when the
+/// rebalance ends.
 const JOIN_LAPSE: Nanos = Nanos::from_millis(5000);
 
-/// How far joining has come.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::consumer) enum Joining {
     No,
-    /// JoinGroup or SyncGroup is under way.
+    /// JoinGroup or SyncGroup is in flight.
     Sent,
-    /// It failed; the next poll decides what follows.
+    /// The join failed; the next poll handles the error.
     Failed(ClientError),
-    /// This is the assignment; the next poll takes it over.
+    /// The assignment was received; the next poll applies it.
     Synced(Vec<u8>),
 }
 
 impl Consumer {
-    /// Goes through the rebalance as far as it can. Whether the member is up to date.
+    /// Advances the rebalance as far as possible. Returns true if the member is up to date.
     pub(super) fn join_if_needed(&mut self, now: Now, out: &mut Outputs) -> bool {
         while self.needs_rejoin() {
             if !self.knows_coordinator(now.mono, out) {
@@ -90,7 +90,7 @@ impl Consumer {
         true
     }
 
-    /// Whether to go on at once.
+    /// Handles a failed join. Returns true to retry immediately.
     fn join_failed(&mut self, now: Instant, error: ClientError) -> bool {
         let backoff = self.config.common.retry_backoff.initial;
         let classic = self.group_mut().classic();
@@ -116,9 +116,9 @@ impl Consumer {
         false
     }
 
-    // --- before
+    // --- before joining
 
-    /// Commits, and gives up what must not be kept during the rebalance. Whether that is done.
+    /// Commits, then revokes the partitions that cannot be kept during the rebalance. Returns true when done.
     fn prepare_to_join(&mut self, now: Now, out: &mut Outputs) -> bool {
         if self.config.auto_commit && !self.commit_before_join(now.mono, out) {
             return false;
@@ -166,7 +166,7 @@ impl Consumer {
                 self.begin_commit(now, Purpose::Prepare, offsets, out);
                 self.group_mut().classic().prepare == Prepare::Committed
             }
-            // It takes too long: the group does not wait for it.
+            // The commit has finished or timed out; the group does not wait any longer.
             Prepare::Committing { .. } | Prepare::Committed | Prepare::No => true,
         }
     }
@@ -272,7 +272,7 @@ impl Consumer {
         let max_poll = self.config.max_poll_interval;
         let group = self.group_mut();
         if group.classic().state != State::Preparing {
-            // Heartbeats have found out in between that the member must begin again.
+            // A heartbeat has reset the member in the meantime.
             return Err(ClientError { code: ErrorCode::REBALANCE_IN_PROGRESS, ..ClientError::kafka("") });
         }
         if !group.in_poll {
@@ -444,9 +444,9 @@ impl Consumer {
         }
     }
 
-    // --- after
+    // --- after joining
 
-    /// Takes the assignment over (`onJoinComplete`).
+    /// Applies the assignment (`onJoinComplete`).
     fn joined(&mut self, now: Instant, assignment: &[u8], out: &mut Outputs) {
         let assigned = match decode_assignment(assignment) {
             Ok(assigned) => assigned,

@@ -1,4 +1,4 @@
-//! Subscriptions and assignments in the form in which members of a group exchange them.
+//! Encoding and decoding of the subscriptions and assignments that group members exchange.
 
 use alloc::format;
 use alloc::string::{String, ToString};

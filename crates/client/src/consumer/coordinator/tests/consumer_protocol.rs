@@ -1,4 +1,4 @@
-//! The same by KIP-848.
+//! Tests of a member of a KIP-848 group against a scripted coordinator.
 
 use alloc::borrow::ToOwned;
 
@@ -17,7 +17,7 @@ use crate::testing::{Machine, TOPIC_ID};
 
 const PROTOCOL: (&str, &str) = ("group.protocol", "consumer");
 
-/// A heartbeat as the coordinator heard it.
+/// A heartbeat as received by the coordinator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Heard {
     epoch: i32,
@@ -28,7 +28,7 @@ struct Heard {
     owned: Option<Vec<i32>>,
 }
 
-/// What the coordinator of KIP-848 says.
+/// State and scripted responses of the KIP-848 coordinator.
 #[derive(Default)]
 struct Plan {
     heard: Vec<Heard>,
@@ -102,7 +102,7 @@ fn modern(commit: Commit, config: &[(&str, &str)]) -> ConsumerSpec {
     spec(commit, &all)
 }
 
-/// The story without the member's id, which chance made.
+/// Returns the assignment history without the random member id.
 fn told(fake: &Fake, plan: &Rc<RefCell<Plan>>) -> Vec<String> {
     story(fake).into_iter().map(|line| line.replace(&plan.borrow().member, "me")).collect()
 }
@@ -120,7 +120,7 @@ fn joins_acknowledges_commits_with_its_epoch_and_leaves() {
     fake.run(&mut billing, ms(7_000));
     assert_eq!(told(&fake, &plan), ["me joined 1", "+0,1 =0,1"]);
     assert_eq!(fake.polled(0), vec![(0, 0), (1, 1)]);
-    // It joins with everything, tells at once what it has taken over, and then nothing new.
+    // The first heartbeat has all fields, the second acknowledges at once, and later ones have no changes.
     assert_eq!(epochs(&plan), [(0, Some(vec![])), (1, Some(vec![0, 1])), (1, None)]);
     {
         let plan = plan.borrow();
@@ -158,11 +158,11 @@ fn gives_up_after_committing_and_keeps_the_rest() {
     assert_eq!(told(&fake, &plan)[2..], ["me joined 2", "-0", "+ =1,2"]);
     assert_eq!(script.borrow().committed[&0], 1, "what is given up was committed before");
     assert_eq!(epochs(&plan)[2..], [(1, None), (2, Some(vec![1, 2]))]);
-    // What it kept was not interrupted.
+    // Reading of the retained partition was not interrupted.
     assert_eq!(fake.polled(1), vec![(0, 0)]);
 }
 
-/// Somebody else may have committed for them by then.
+/// Another member may have committed offsets for the partitions by then.
 #[test]
 fn nothing_is_given_up_while_a_synchronous_commit_is_tried_again() {
     let (mut fake, script, plan) = modern_cluster(2);
@@ -248,12 +248,12 @@ fn an_application_that_stays_away_leaves_and_joins_anew() {
     assert_eq!(told(&fake, &plan)[2..], ["lost 0", "me joined 2", "+0 =0"]);
     let sent: Vec<i32> = plan.borrow().heard.iter().map(|heard| heard.epoch).collect();
     assert_eq!(sent[..5], [0, 1, -1, 0, 2]);
-    // What it had not committed is read again.
+    // Uncommitted records are read again.
     fake.run(&mut billing, ms(9_000));
     assert_eq!(fake.polled(0).len(), 4);
 }
 
-/// An application that does nothing but poll.
+/// An application that only polls.
 struct App {
     consumer: Consumer,
     subscription: Option<Subscription>,
@@ -306,7 +306,7 @@ fn a_pattern_of_the_client_is_resolved_by_metadata() {
         let (given, _) = (script.borrow().joins.len(), plan.borrow().heard.len());
         assert!(story(&fake).iter().all(|line| !line.starts_with("+0")), "{:?}", story(&fake));
         fake.topic_exists = true;
-        // The metadata are refreshed only every five minutes.
+        // Metadata is refreshed only every five minutes.
         fake.run(&mut app, ms(310_000));
         let story = story(&fake);
         assert_eq!(story.last().unwrap(), "+0,1 =0,1", "{story:?}");
@@ -363,7 +363,7 @@ fn damaged_answers_are_survived() {
     }
 }
 
-/// What was read of them cannot be committed any more, and nobody waits for that.
+/// Their offsets can no longer be committed, so the revocation does not wait for a commit.
 #[test]
 fn partitions_of_a_topic_that_is_gone_are_given_up_at_once() {
     let (mut fake, script, plan) = modern_cluster(2);

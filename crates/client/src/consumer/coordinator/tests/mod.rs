@@ -1,4 +1,4 @@
-//! Stories of a member and a scripted coordinator that knows one member, and others by name only.
+//! Tests of one member against a scripted coordinator, for which other members exist only as ids.
 
 mod consumer_protocol;
 mod verifiable;
@@ -46,24 +46,24 @@ use crate::workload::{Assignment, Commit, ConsumerClient, ConsumerSpec, From, Na
 /// Generation, member, and offsets by partition.
 type Told = (i32, String, Vec<(i32, i64)>);
 
-/// What the coordinator knows and has heard.
+/// State of the scripted coordinator and the requests it has received.
 #[derive(Default)]
 struct Script {
-    /// What it answers to the next requests of an API.
+    /// Errors to return for the next requests of each API.
     errors: SortedMap<ApiKey, VecDeque<ErrorCode>>,
-    /// It does not answer these.
+    /// APIs that get no response.
     silent: Vec<ApiKey>,
     generation: i32,
     joins: Vec<(String, ConsumerProtocolSubscription, String)>,
     syncs: Vec<ConsumerProtocolAssignment>,
-    /// What a follower is given; otherwise the member leads.
+    /// Assignment of the member as a follower; `None` makes it the leader.
     given: Option<Vec<i32>>,
     committed: SortedMap<i32, i64>,
     commits: Vec<Told>,
     heartbeats: usize,
     left: Vec<String>,
     node: i32,
-    /// The topic was deleted: nothing can be committed for it.
+    /// True if the topic was deleted, so that commits for it fail.
     is_topic_gone: bool,
 }
 
@@ -287,7 +287,7 @@ fn process(spec: ConsumerSpec) -> Process {
     Process::Consumer(Box::new(ConsumerClient::new(spec, rng(1)).unwrap()))
 }
 
-/// What happened to the assignment, in short.
+/// Summarizes the events that concern the assignment.
 fn story(fake: &Fake) -> Vec<String> {
     let numbers = |partitions: &[TopicPartition]| {
         let numbers: Vec<String> = partitions.iter().map(|p| p.partition.to_string()).collect();
@@ -333,7 +333,7 @@ fn joins_reads_commits_by_itself_and_leaves() {
     assert_eq!(script.left, ["the consumer is being closed"]);
     assert_eq!(story(&fake)[2..], ["-0,1,2"]);
     assert_eq!(script.joins.len(), 2, "with no member id, then with the one that it was given");
-    // FindCoordinator, JoinGroup and so on go where they should.
+    // JoinGroup goes to the broker that FindCoordinator named.
     assert!(fake.seen.iter().filter(|seen| seen.key == ApiKey::JoinGroup).all(|seen| seen.node == 2));
 }
 
@@ -393,7 +393,7 @@ fn a_rebalance_commits_revokes_and_takes_over() {
     let (_, subscription, reason) = script.joins.last().unwrap();
     assert_eq!((subscription.generation_id, reason.as_str()), (1, "group is already rebalancing"));
     assert!(subscription.owned_partitions.is_empty(), "an eager member owns nothing when it joins");
-    // What it had read is not read again.
+    // Records that were already read are not read again.
     assert_eq!(fake.polled(1), vec![(0, 0), (1, 1)]);
 }
 
@@ -429,13 +429,13 @@ fn a_member_that_nobody_knows_any_more_has_lost_everything() {
         let lost = "commit failed UNKNOWN_MEMBER_ID";
         let story = story(&fake);
         let expected = [lost, "lost 0,1", "billing-1 joined 2", "+0,1 =0,1"];
-        // What was never read is not committed.
+        // Nothing is committed for a partition that was never read.
         assert_eq!(story[story.len() - 3..], expected[1..], "{error:?}: {story:?}");
         assert_eq!(script.borrow().joins[2].0, rejoins_as, "{error:?}");
     }
 }
 
-/// It would wait for the answer to an assignment that it never sent.
+/// Otherwise it would wait for the response to a SyncGroup that it never sent.
 #[test]
 fn a_leader_that_has_to_begin_again_before_it_assigns_does() {
     let (mut fake, script) = cluster(2);
@@ -466,7 +466,7 @@ fn an_application_that_stays_away_leaves_the_group() {
     assert_eq!(script.borrow().left, ["consumer poll timeout has expired."]);
     assert_eq!(fake.exit, None);
     fake.run(&mut billing, ms(20_000));
-    // The commit comes too late, and the application does not handle the exception.
+    // The commit is too late, and the application does not handle the exception.
     assert_eq!(story(&fake)[2..], ["commit failed UNKNOWN_MEMBER_ID", "failed UNKNOWN_MEMBER_ID"]);
     assert_eq!(fake.exit, Some(1));
 }
@@ -574,7 +574,7 @@ fn a_static_member_does_not_leave_and_is_fenced_for_good() {
     assert_eq!(story(&fake).last().unwrap(), "failed FENCED_INSTANCE_ID");
 }
 
-/// The coordinator is away for ten intervals of automatic commits: it hears of the last one.
+/// The coordinator is down for ten auto-commit intervals and then receives only the last commit.
 #[test]
 fn automatic_commits_do_not_queue() {
     let (mut fake, script) = cluster(1);

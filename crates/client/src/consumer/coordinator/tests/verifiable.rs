@@ -9,7 +9,7 @@ fn tool(line: &str) -> Process {
     Process::Command(Box::new(CommandProcess::new(spec, rng(7))))
 }
 
-/// The lines without their timestamps.
+/// Returns the output lines without their timestamps.
 fn lines(fake: &Fake) -> Vec<String> {
     let line = |line: &str| {
         let (time, rest) = line.split_once(',').unwrap();

@@ -1,8 +1,8 @@
-//! An application that looks away, and what its producer makes of that.
+//! Tests of a transactional producer whose application ignores send results.
 
 use super::*;
 
-/// An application that writes two records and looks away.
+/// An application that sends two records and ignores their results.
 struct Careless {
     producer: Producer,
     topic: TopicIndex,
@@ -53,7 +53,7 @@ fn careless(sizes: [usize; 2]) -> Careless {
 fn what_was_never_sent_fails_with_its_transaction_at_once() {
     let mut fake = cluster(2);
     Model::install(&mut fake, good());
-    // Nobody leads the second partition: its batch waits.
+    // The second partition has no leader, so its batch stays queued.
     fake.partitions[1].leader = -1;
     fake.rule = Box::new(|seen| match seen.key {
         ApiKey::Produce => Fall::Refuse(ErrorCode::INVALID_RECORD),

@@ -1,8 +1,8 @@
-//! Bad luck of all kinds.
+//! Randomized tests of transactions with injected coordinator faults.
 
 use super::*;
 
-/// Bad luck of all kinds until `until` calls were made.
+/// Injects random faults into the first `until` requests.
 fn bad_luck(seed: u64, until: u32) -> Chance {
     let mut rng: Rng = rng(seed);
     let mut calls = 0;
@@ -17,7 +17,7 @@ fn bad_luck(seed: u64, until: u32) -> Chance {
             ErrorCode::TRANSACTION_ABORTABLE,
             ErrorCode::UNKNOWN_SERVER_ERROR,
         ];
-        // The last one is fatal mostly, and rare.
+        // The last error is usually fatal, so it is drawn rarely.
         let known = if below(&mut rng, 20) == 0 { 7 } else { 6 };
         let error = ERRORS[below(&mut rng, known) as usize];
         match below(&mut rng, 12) {

@@ -1,5 +1,5 @@
-//! A transactional producer, an application that does with errors what Kafka's documentation says, and a coordinator of
-//! both flows.
+//! Tests of a transactional producer, with an application that handles errors as Kafka's documentation
+//! prescribes and a coordinator for transaction versions 1 and 2.
 
 mod careless;
 mod luck;
@@ -40,7 +40,6 @@ use crate::metadata::TopicIndex;
 use crate::producer::{NewRecord, Producer, SendError, TransactionState};
 use crate::testing::{Fake, Fall, Machine, TOPIC, bootstrap, ms, rng, settings};
 
-/// What the application is in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Doing {
     Init,
@@ -50,11 +49,11 @@ enum Doing {
         commit: bool,
     },
     Done,
-    /// It got an error that only another producer helps.
+    /// A fatal error occurred; the producer would have to be replaced.
     Dead,
 }
 
-/// Transactions of two records and an offset; every third is aborted.
+/// Runs transactions of two records and an offset, and aborts every third.
 struct App {
     producer: Producer,
     topic: TopicIndex,
@@ -62,7 +61,7 @@ struct App {
     began: bool,
     count: u64,
     transaction: u64,
-    /// How each transaction ended, as the application was told.
+    /// Outcome of each transaction as reported to the application.
     told: SortedMap<u64, bool>,
     errors: Vec<ClientError>,
     last_end: Instant,
@@ -163,7 +162,7 @@ impl App {
         self.doing = if more { Doing::Sending(0) } else { Doing::Done };
     }
 
-    /// A call that timed out is made again; what can be aborted is aborted.
+    /// Retries a call that timed out, and aborts after an abortable error.
     fn failed(&mut self, now: Now, error: ClientError) {
         let late = error.message.starts_with("Timeout expired after");
         self.errors.push(error);
@@ -198,26 +197,26 @@ impl Machine for App {
     }
 }
 
-/// What comes of a request.
+/// Scripted treatment of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Luck {
     Good,
-    /// Not done, and answered so.
+    /// Not applied; the response has this error.
     Refused(ErrorCode),
-    /// Done, and answered so.
+    /// Applied, but the response has this error.
     DoneBut(ErrorCode),
-    /// Done, and never answered.
+    /// Applied, but there is no response.
     Silence,
 }
 
 type Chance = Box<dyn FnMut(ApiKey) -> Luck>;
 
-/// The coordinators.
+/// Model of the transaction and group coordinators.
 struct Model {
     epoch: i16,
     open: bool,
     joined: Vec<(String, i32)>,
-    /// By epoch, how the transaction of version 2 ended.
+    /// Outcome of each version 2 transaction, by epoch.
     ended: SortedMap<i16, bool>,
     ends: Vec<bool>,
     last: Option<bool>,
@@ -343,7 +342,7 @@ impl Model {
 
     fn init(&mut self, request: &InitProducerIdRequest<'_>) -> ErrorCode {
         if request.producer_id >= 0 && request.producer_epoch < self.epoch {
-            // It asks again, since the answer was lost.
+            // A retry after a lost response.
             return if request.producer_epoch + 1 == self.epoch {
                 ErrorCode::NONE
             } else {
@@ -417,7 +416,7 @@ fn good() -> Chance {
     Box::new(|_| Luck::Good)
 }
 
-/// The first request of an API meets it, the others are done.
+/// Applies the action to the first request of an API and handles all others normally.
 fn once(wanted: ApiKey, luck: Luck) -> Chance {
     let mut met = false;
     Box::new(move |key| {
@@ -427,7 +426,7 @@ fn once(wanted: ApiKey, luck: Luck) -> Chance {
     })
 }
 
-/// Which transactions wrote under which epoch.
+/// Returns the transactions that wrote under each epoch.
 fn writers(fake: &Fake) -> SortedMap<i16, Vec<String>> {
     let mut writers: SortedMap<i16, Vec<String>> = SortedMap::new();
     for partition in &fake.partitions {
@@ -484,7 +483,7 @@ fn with_version_1_partitions_and_groups_join_by_request() {
     assert_eq!((count(ApiKey::AddOffsetsToTxn), count(ApiKey::EndTxn)), (7, 7));
     let latest = |key| model.calls.iter().filter(|call| call.0 == key).map(|call| call.1).max().unwrap();
     assert_eq!((latest(ApiKey::TxnOffsetCommit), latest(ApiKey::EndTxn)), (4, 4));
-    // No record overtakes its partition's joining.
+    // No record is sent before its partition was added to the transaction.
     let firsts = fake
         .seen
         .iter()
@@ -497,14 +496,14 @@ fn with_version_1_partitions_and_groups_join_by_request() {
     assert!(produced.map(|seen| seen.version).max().unwrap() <= 11);
 }
 
-/// What an error does to the transaction that meets it.
+/// Effect of an error on the transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Then {
-    /// Nothing: the request is sent again.
+    /// None: the request is retried.
     Again,
-    /// It is aborted, and the next one goes on.
+    /// The transaction is aborted, and the next one proceeds.
     Aborted,
-    /// It is the producer's last.
+    /// The producer fails permanently.
     Fatal,
 }
 
@@ -537,7 +536,7 @@ fn every_error_has_its_consequence() {
     table.extend([
         (2, FindCoordinator, ErrorCode::COORDINATOR_NOT_AVAILABLE, Again),
         (2, FindCoordinator, ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED, Fatal),
-        // There is nothing yet that could be aborted.
+        // There is no transaction to abort yet.
         (2, FindCoordinator, ErrorCode::TRANSACTION_ABORTABLE, Fatal),
         (2, InitProducerId, ErrorCode::INVALID_TRANSACTION_TIMEOUT, Fatal),
         (2, TxnOffsetCommit, ErrorCode::TRANSACTION_ABORTABLE, Aborted),
@@ -617,7 +616,7 @@ fn an_answer_about_offsets_is_none_about_the_abort_that_was_asked_for_meanwhile(
             if refused { Luck::Refused(answer) } else { Luck::Good }
         };
         let model = Model::install(&mut fake, Box::new(luck));
-        // The records of the second transaction are refused while its offsets are on their way.
+        // The records of the second transaction are rejected while its offsets are in flight.
         let mut produced = 0;
         fake.rule = Box::new(move |seen| {
             produced += u32::from(seen.key == ApiKey::Produce);
@@ -632,7 +631,8 @@ fn an_answer_about_offsets_is_none_about_the_abort_that_was_asked_for_meanwhile(
     }
 }
 
-/// A late marker of the older flow bears the epoch of its transaction, and would end the next one if that had the same.
+/// A late marker from before version 2 has its transaction's epoch, and would end the next transaction if
+/// that had the same one.
 #[test]
 fn when_the_cluster_is_raised_to_version_2_an_epoch_stands_between() {
     let mut fake = cluster(1);

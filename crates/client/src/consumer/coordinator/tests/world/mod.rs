@@ -1,7 +1,7 @@
-//! Groups of many members that come, go and die by chance, against naive coordinators of both protocols.
+//! Randomized tests: many members join, leave and crash against minimal coordinators of both protocols.
 //!
-//! Whatever happens: nobody owns a partition that another member owns in the same generation, and once nothing happens
-//! any more, every partition belongs to exactly one member.
+//! Two invariants are checked: no two members own a partition in the same generation, and once the group is
+//! quiet, every partition belongs to exactly one member.
 
 mod modern;
 
@@ -30,13 +30,13 @@ use crate::io::{Input, Output, Outputs};
 use crate::testing::TOPIC_ID;
 
 const LATENCY: Nanos = Nanos::from_millis(2);
-/// `fetch.max.wait.ms`: nothing is ever there.
+/// `fetch.max.wait.ms`; the topic is always empty.
 const EMPTY_FETCH: Nanos = Nanos::from_millis(500);
 const SESSION: Nanos = Nanos::from_millis(6_000);
 const REBALANCE: Nanos = Nanos::from_millis(10_000);
 const FIRST_DELAY: Nanos = Nanos::from_millis(3_000);
 
-/// Where an answer goes.
+/// Destination of a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct To {
     process: usize,
@@ -49,12 +49,12 @@ struct Process {
     consumer: Consumer,
     out: Outputs,
     closing: bool,
-    /// What it owns, as its events said.
+    /// Owned partitions, according to the consumer's events.
     owned: SortedSet<i32>,
     generation: i32,
 }
 
-/// What a coordinator of the classic protocol knows of a member.
+/// A member as a classic coordinator sees it.
 #[derive(Default)]
 struct Member {
     metadata: Vec<u8>,
@@ -65,7 +65,7 @@ struct Member {
     session: Instant0,
 }
 
-/// An instant that has a default.
+/// An instant that implements `Default`.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Instant0(u64);
 
@@ -89,11 +89,11 @@ struct Classic {
     may_complete_at: Instant0,
 }
 
-/// What a coordinator of KIP-848 knows of a member.
+/// A member as a KIP-848 coordinator sees it.
 #[derive(Default)]
 struct ModernMember {
     epoch: i32,
-    /// What it has, or may have until it says otherwise.
+    /// Partitions that the member owns, or may own until it reports otherwise.
     owned: SortedSet<i32>,
     target: SortedSet<i32>,
     told: Option<SortedSet<i32>>,
@@ -111,13 +111,13 @@ struct World {
     processes: Vec<Option<Process>>,
     due: alloc::collections::BTreeMap<(Instant, u64), (usize, Input)>,
     next: u64,
-    /// When the last answer on a connection arrives.
+    /// Arrival time of the last response on each connection.
     answered: SortedMap<(usize, ConnId), Instant>,
     partitions: i32,
     classic: Classic,
     modern: Modern,
     config: Vec<(&'static str, &'static str)>,
-    /// Who owned what in which generation.
+    /// Owner of each partition in each generation.
     owners: SortedMap<(i32, i32), usize>,
     joins: usize,
 }
@@ -214,7 +214,7 @@ impl World {
         self.next += 1;
         let mut at = self.now + after;
         if let Input::Frame { conn, .. } = &input {
-            // A broker answers in the order in which it was asked.
+            // A broker responds in request order.
             let last = self.answered.entry((process, *conn)).or_insert(at);
             at = at.max(*last);
             *last = at;
@@ -229,7 +229,7 @@ impl World {
     }
 
     fn event(&mut self, at: usize, event: &ClientEvent) {
-        // Who is closing owns nothing any more, whatever it still says.
+        // A closing consumer owns nothing, regardless of its later events.
         let Some(process) = self.processes[at].as_mut().filter(|process| !process.closing) else { return };
         let numbers =
             |partitions: &[TopicPartition]| partitions.iter().map(|p| p.partition).collect::<SortedSet<_>>();
@@ -257,7 +257,7 @@ impl World {
         }
     }
 
-    /// Once nothing happens any more.
+    /// Checks the assignment once the group is quiet.
     fn check_settled(&self, name: &str) {
         let mut all: Vec<i32> = Vec::new();
         for at in self.alive() {
@@ -570,7 +570,7 @@ impl World {
         for id in self.classic.members.iter().filter_map(dead).collect::<Vec<_>>() {
             self.remove(&id);
         }
-        // Who waits in JoinGroup has no session.
+        // The session of a member that waits in JoinGroup does not expire.
         let session = self.at(SESSION);
         for member in self.classic.members.values_mut().filter(|member| member.joined.is_some()) {
             member.session = session.max(member.session);

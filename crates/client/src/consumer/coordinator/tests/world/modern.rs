@@ -1,4 +1,4 @@
-//! The consumer protocol (KIP-848), as its coordinator answers.
+//! The test coordinator's side of the consumer protocol (KIP-848).
 
 use super::*;
 
@@ -40,7 +40,7 @@ impl World {
         member.session = session;
         if let Some(owned) = &request.topic_partitions {
             member.owned = owned.iter().flat_map(|topic| topic.partitions.iter().copied()).collect();
-            // What it has been told and has not acknowledged may be its own any moment.
+            // The member may take over a sent but unacknowledged assignment at any moment.
             if let Some(told) = &member.told {
                 member.owned.extend(told.difference(&member.owned.clone()));
             }
@@ -67,7 +67,7 @@ impl World {
         response
     }
 
-    /// Everybody in turn, and a new epoch.
+    /// Computes a round-robin target assignment and bumps the group epoch.
     pub(super) fn retarget(&mut self) {
         self.modern.epoch += 1;
         let count = self.modern.members.len();
